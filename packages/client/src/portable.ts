@@ -1,6 +1,7 @@
 /** Tickets and display texts. They use no Node APIs, so they also run in a browser. */
 export { capabilitiesOfPeer, isUnknownRoute } from "./compat/old-agents.ts";
 export * from "./portable/describe.ts";
+export { createEventReader } from "./portable/event-reader.ts";
 export * from "./portable/hide-secrets.ts";
 export * from "./portable/issued-file.ts";
 export * from "./portable/local-moment.ts";

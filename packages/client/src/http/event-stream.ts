@@ -1,27 +1,15 @@
+import { createEventReader } from "../portable/event-reader.ts";
 import { type ClusterEvent, eventSchema } from "../schema/event.ts";
 
-/** Reads server-sent events (WHATWG HTML, section 9.2.6). It skips events of unknown types. */
+/** Reads the agent's events. It skips events of unknown types. */
 export async function* eventsIn(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<ClusterEvent, void, undefined> {
-  const decoder = new TextDecoder();
-  let rest = "";
-  for await (const chunk of chunks) {
-    rest += decoder.decode(chunk, { stream: true });
-    const blocks = rest.split("\n\n");
-    rest = blocks.pop() ?? "";
-    for (const block of blocks) {
-      const event = eventOf(block);
-      if (event !== undefined) yield event;
-    }
-  }
+  const read = createEventReader();
+  for await (const chunk of chunks) yield* read(chunk).flatMap((data) => eventOf(data) ?? []);
 }
 
-function eventOf(block: string): ClusterEvent | undefined {
-  const data = block
-    .split("\n")
-    .flatMap((line) => (line.startsWith("data:") ? [line.slice("data:".length).trimStart()] : []));
-  if (data.length === 0) return undefined;
+function eventOf(data: string): ClusterEvent | undefined {
   try {
-    const parsed = eventSchema.safeParse(JSON.parse(data.join("\n")));
+    const parsed = eventSchema.safeParse(JSON.parse(data));
     return parsed.success ? parsed.data : undefined;
   } catch {
     return undefined;

@@ -76,7 +76,7 @@ function useMatrix(filter: Filter, { revision, overview }: State): Answer {
 }
 
 function readMatrix(query: string): Promise<Answer> {
-  return request<AccessMatrix>("GET", `/v1/access/matrix?${query}`).then(
+  return request("GET", `/v1/access/matrix?${query}`).then(
     (matrix) => ({ matrix }),
     (refusal: RequestError) => ({ refusal }),
   );

@@ -1,3 +1,7 @@
+import type { ClusterEvent } from "@arctic/client";
+import { createEventReader } from "@arctic/client/portable";
+import type { ReplyAt } from "./replies.ts";
+
 /** A request that the agent refused, or that did not reach it (status 0). */
 export class RequestError extends Error {
   override readonly name = "RequestError";
@@ -46,7 +50,11 @@ export function unchangedSince(etag: string | undefined): Record<string, string>
 const MARKER = { "x-arctic-dashboard": "1" };
 
 /** Calls the agent's API as the operator who is signed in. Throws RequestError. */
-export async function request<T>(method: string, path: string, { body, peer, headers }: Options = {}): Promise<T> {
+export async function request<Method extends string, Path extends string>(
+  method: Method,
+  path: Path,
+  { body, peer, headers }: Options = {},
+): Promise<ReplyAt<Method, Path>> {
   const response = await send(path, {
     method,
     headers: {
@@ -57,35 +65,33 @@ export async function request<T>(method: string, path: string, { body, peer, hea
     },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
-  return response.status === 204 ? (undefined as T) : ((await response.json()) as T);
+  return (response.status === 204 ? undefined : await response.json()) as ReplyAt<Method, Path>;
 }
 
 /** Reads all pages of a list, and returns the items in `field`. Throws RequestError. */
-export async function readPages<T>(path: string, field: string): Promise<T[]> {
-  const items: T[] = [];
+export async function readPages<Path extends string, Field extends keyof ReplyAt<"GET", Path> & string>(
+  path: Path,
+  field: Field,
+): Promise<ReplyAt<"GET", Path>[Field]> {
+  const items: unknown[] = [];
   let cursor: string | undefined;
   do {
     const query: string =
       cursor === undefined ? "" : `${path.includes("?") ? "&" : "?"}cursor=${encodeURIComponent(cursor)}`;
-    const page = await request<Record<string, T[]> & { next_cursor?: string }>("GET", path + query);
+    const page: Record<string, unknown[]> & { next_cursor?: string } = await request("GET", path + query);
     items.push(...(page[field] ?? []));
     cursor = page.next_cursor;
   } while (cursor !== undefined);
-  return items;
+  return items as ReplyAt<"GET", Path>[Field];
 }
 
 /** Yields the agent's events as they arrive, until the stream ends. Throws RequestError. */
-export async function* events<T>(signal: AbortSignal): AsyncGenerator<T, void, undefined> {
+export async function* events(signal: AbortSignal): AsyncGenerator<ClusterEvent, void, undefined> {
   const response = await send("/v1/events", { headers: MARKER, signal });
-  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = "";
+  const reader = response.body?.getReader();
+  const read = createEventReader();
   for (let next = await reader?.read(); next !== undefined && !next.done; next = await reader?.read()) {
-    const blocks = (rest + next.value).split("\n\n");
-    rest = blocks.pop() ?? "";
-    for (const block of blocks) {
-      const data = /^data: (.*)$/m.exec(block)?.[1];
-      if (data !== undefined) yield JSON.parse(data) as T;
-    }
+    for (const data of read(next.value)) yield JSON.parse(data);
   }
 }
 

@@ -45,7 +45,7 @@ export function followEvents({ onEvent, onError }: EventHandlers, signal: AbortS
     held = { claim, controller };
     broadcast({ claim });
     try {
-      for await (const event of events<ClusterEvent>(controller.signal)) {
+      for await (const event of events(controller.signal)) {
         broadcast({ claim, event });
         onEvent(event);
       }

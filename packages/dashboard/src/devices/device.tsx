@@ -1,5 +1,5 @@
 /** The page for one device: its state, its file, and the actions that a help desk needs. */
-import type { Device, DeviceWithTunnel } from "@arctic/client";
+import type { Device } from "@arctic/client";
 import { isSuspended, lansBehind } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { deviceDeletion } from "@arctic/planner";
@@ -26,8 +26,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
   const connection = states.stateByName.get(name);
   const [issued, setIssued] = useState<IssuedFile>();
   const { isRunning, refusal, run } = useAction<void>();
-  const showFile = () =>
-    run(async () => setIssued({ device: await request<DeviceWithTunnel>("GET", `/v1/devices/${name}`) }));
+  const showFile = () => run(async () => setIssued({ device: await request("GET", `/v1/devices/${name}`) }));
   const rekey = (): Question => ({
     title: `Give ${name} a new key?`,
     lines: [

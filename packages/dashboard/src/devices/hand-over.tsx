@@ -26,7 +26,7 @@ export async function putWithNewKey(
   ownKey = "",
 ): Promise<IssuedFile> {
   const { privateKey, public_key } = ownKey === "" ? createDeviceKeys() : { privateKey: undefined, public_key: ownKey };
-  const device = await request<DeviceWithTunnel>("PUT", `/v1/devices/${name}`, {
+  const device = await request("PUT", `/v1/devices/${name}`, {
     body: { ...settings, public_key },
     headers: unchangedSince(etag),
   });

@@ -36,7 +36,7 @@ export function useDeviceStates(devices: readonly Device[], everyMs: number = AS
 }
 
 function readStates(): Promise<DeviceStates> {
-  return readPages<DeviceState>("/v1/access/device-states?enrolled=true", "states").then(
+  return readPages("/v1/access/device-states?enrolled=true", "states").then(
     (states) => ({ stateByName: new Map(states.map((state) => [state.device, state])) }),
     (refusal: RequestError) => ({ stateByName: new Map(), refusal }),
   );

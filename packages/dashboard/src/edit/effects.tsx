@@ -1,6 +1,6 @@
 /** Shows what a change will do. The agent computes the effects, as it does for the CLI. */
 
-import type { ChangeSetOutcome, PolicyChange } from "@arctic/client";
+import type { PolicyChange } from "@arctic/client";
 import { effectWarnings } from "@arctic/planner";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
@@ -11,7 +11,7 @@ import { typedForm } from "./typed-form.ts";
 
 /** Returns the effects of the changes, one in each line. Throws the agent's refusal. */
 export async function effectsOf(...changes: readonly PolicyChange[]): Promise<string[]> {
-  const { effects } = await request<ChangeSetOutcome>("POST", "/v1/access/changes/check", { body: { changes } });
+  const { effects } = await request("POST", "/v1/access/changes/check", { body: { changes } });
   if (effects === undefined) return [];
   const lines = [
     ...effectWarnings(effects),

@@ -1,4 +1,4 @@
-import type { AccessStatus, Delegation, Failover, History, Peer, Person, RevokedKey } from "@arctic/client";
+import type { History, Peer } from "@arctic/client";
 import {
   blocksOf,
   changesOf,
@@ -31,13 +31,13 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
   const state = await readCurrentState();
   // Fetch the peers again. The page's own list omits revoked peers, whose services must not be restored.
   const [peers, access, revokedKeys, { failovers }, devicePage, { delegation }, people] = await Promise.all([
-    readPages<Peer>("/v1/peers", "peers"),
-    request<AccessStatus>("GET", "/v1/access"),
-    readPages<RevokedKey>("/v1/access/revoked-keys", "revoked_keys"),
-    request<{ failovers: Failover[] }>("GET", "/v1/failovers"),
-    request<{ range?: string; is_range_set?: boolean }>("GET", "/v1/devices?limit=1"),
-    request<{ delegation?: Delegation }>("GET", "/v1/sign-in"),
-    readPages<Person>("/v1/people", "people"),
+    readPages("/v1/peers", "peers"),
+    request("GET", "/v1/access"),
+    readPages("/v1/access/revoked-keys", "revoked_keys"),
+    request("GET", "/v1/failovers"),
+    request("GET", "/v1/devices?limit=1"),
+    request("GET", "/v1/sign-in"),
+    readPages("/v1/people", "people"),
   ]);
   const changes = changesSince(history.changes, entry);
   const gap = await findGap(history, changes.at(-1) ?? entry, changes, peers, historyOf);
@@ -96,7 +96,7 @@ function summaryOf(entryCount: number, { at }: HistoryEntry, steps: readonly Ste
 }
 
 function historyOf({ id }: Peer): Promise<History | undefined> {
-  return request<History>("GET", "/v1/history?limit=1000", { peer: id }).catch(() => undefined);
+  return request("GET", "/v1/history?limit=1000", { peer: id }).catch(() => undefined);
 }
 
 /** Sends a step about a service or a peer. */

@@ -67,8 +67,7 @@ async function issued(form: TypedForm): Promise<Issued> {
   const { key, consentTo, textFor } = prepareSharedTicket(Date.now());
   const expires_at = form.one("Expires", localMomentReader("expiry"));
   const body = { id: key.clientId, uses: Number(form.text("uses")), expires_at };
-  const create = (fields: object) =>
-    request<Parameters<typeof textFor>[0]>("POST", "/v1/shared-tickets", { body: { ...body, ...fields } });
+  const create = (fields: object) => request("POST", "/v1/shared-tickets", { body: { ...body, ...fields } });
   const terms = await create({}).catch((error: unknown) => {
     const signingKey = error instanceof RequestError ? error.details?.signing_key_id : undefined;
     if (signingKey === undefined) throw error;

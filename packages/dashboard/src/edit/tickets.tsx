@@ -9,7 +9,7 @@ import type { State } from "../state/store.ts";
 /** Lists the tickets that are open. Renders nothing if there are none. */
 export function OpenTickets({ state }: { readonly state: State }) {
   const [tickets, setTickets] = useState<readonly ListedTicket[]>([]);
-  const read = async () => setTickets((await request<{ tickets: ListedTicket[] }>("GET", "/v1/tickets")).tickets);
+  const read = async () => setTickets((await request("GET", "/v1/tickets")).tickets);
   // Ignore errors. Another part of the page reports it if the agent does not answer.
   useEffect(() => void read().catch(() => undefined), [state.revision]);
   const waiting = (id: string) =>

@@ -1,6 +1,6 @@
 /** The history of a peer's links: a row for each link, and the charts of the selected one. */
 
-import type { LinkHistory, Peer } from "@arctic/client";
+import type { Peer } from "@arctic/client";
 import {
   type AskLinkHistory,
   type LinkSurvey,
@@ -28,7 +28,7 @@ const MAX_EVENTS = 10;
 
 const ask: AskLinkHistory = (gateway, query) => {
   const given = Object.entries(query).filter((entry): entry is [string, string] => entry[1] !== undefined);
-  return request<LinkHistory>("GET", `/v1/link-history?${new URLSearchParams(given)}`, { peer: gateway });
+  return request("GET", `/v1/link-history?${new URLSearchParams(given)}`, { peer: gateway });
 };
 
 /**

@@ -167,7 +167,7 @@ function useHosts({ servers }: State): Hosts {
   const [answer, setAnswer] = useState<Hosts>({});
   useEffect(() => {
     let isLatest = true;
-    void Promise.all([request<NamesReply>("GET", "/v1/names?limit=1"), readPages<DnsName>("/v1/names", "names")])
+    void Promise.all([request("GET", "/v1/names?limit=1"), readPages("/v1/names", "names")])
       .then(
         ([{ resolvers }, names]) => ({
           resolvers,

@@ -1,6 +1,6 @@
 /** The outages that this agent has recorded in the last 24 hours, and the changes that operators made in that time. */
 
-import type { History, LinkHistory, Peer } from "@arctic/client";
+import type { LinkHistory, Peer } from "@arctic/client";
 import { entriesOf, isAgent, secondsText } from "@arctic/planner";
 import { request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
@@ -63,19 +63,17 @@ function outagesText({ outage_count, down_seconds, outages }: Link): string {
 
 /** Reads the history of this agent's uplinks, and then of its path to each site. No request leaves the agent's host. */
 async function readHistories(peers: readonly Peer[], signal: AbortSignal): Promise<LinkHistory[]> {
-  const queries = ["", ...peers.flatMap((peer) => (isAgent(peer) && !peer.is_local ? `?peer_id=${peer.id}` : []))];
+  const queries = ["", ...peers.flatMap((peer) => (isAgent(peer) && !peer.is_local ? `peer_id=${peer.id}` : []))];
   const histories: LinkHistory[] = [];
   for (let at = 0; at < queries.length && !signal.aborted; at += CONCURRENCY) {
     const some = queries.slice(at, at + CONCURRENCY);
-    histories.push(
-      ...(await Promise.all(some.map((query) => request<LinkHistory>("GET", `/v1/link-history${query}`)))),
-    );
+    histories.push(...(await Promise.all(some.map((query) => request("GET", `/v1/link-history?${query}`)))));
   }
   return histories;
 }
 
 export function RecentChanges({ state }: { readonly state: State }) {
-  const { value, refusal } = useReading(state.revision, () => request<History>("GET", "/v1/history?limit=1000"));
+  const { value, refusal } = useReading(state.revision, () => request("GET", "/v1/history?limit=1000"));
   const entries = entriesOf(value?.changes ?? []).filter(({ at }) => Date.parse(at) > Date.now() - DAY_MS);
   return (
     <Card title="Changes in the last 24 hours">

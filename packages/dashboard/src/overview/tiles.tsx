@@ -1,5 +1,3 @@
-/** The figures at the top of the overview. */
-import type { Delegation } from "@arctic/client";
 import { siteState } from "@arctic/planner";
 import { request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
@@ -89,9 +87,7 @@ function DevicesTile({ state: { devices } }: { readonly state: State }) {
 }
 
 function PeopleTile({ state: { access, devices } }: { readonly state: State }) {
-  const { value } = useReading(access, () =>
-    request<{ delegation?: Delegation; people_count: number }>("GET", "/v1/sign-in"),
-  );
+  const { value } = useReading(access, () => request("GET", "/v1/sign-in"));
   const leased = new Set(devices.flatMap(({ person }) => (person?.has_lease ? person.id : [])));
   const note = value?.delegation === undefined ? "sign-in is not set up" : `${leased.size} signed in`;
   return (

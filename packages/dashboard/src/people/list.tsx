@@ -1,5 +1,5 @@
 /** The page that lists the people who sign in, and shows the delegation and the state of its gateways. */
-import type { Delegation, Person, SignInGateway } from "@arctic/client";
+import type { Delegation, Person } from "@arctic/client";
 import { readPages, request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
 import { effectsOf } from "../edit/effects.tsx";
@@ -14,10 +14,7 @@ import type { State } from "../state/store.ts";
 export function PeoplePage({ state }: { readonly state: State }) {
   // The page reads `access` regularly, and no event reports a sign-in.
   const { value, refusal } = useReading(state.access, () =>
-    Promise.all([
-      request<{ delegation?: Delegation }>("GET", "/v1/sign-in"),
-      readPages<Person>("/v1/people", "people"),
-    ]),
+    Promise.all([request("GET", "/v1/sign-in"), readPages("/v1/people", "people")]),
   );
   const [{ delegation } = {}, people = []] = value ?? [];
   return (
@@ -145,9 +142,7 @@ function Terms({ state, delegation }: { readonly state: State; readonly delegati
 }
 
 function Gateway({ state, peer_id, url }: { readonly state: State } & Delegation["gateways"][number]) {
-  const { value, refusal } = useReading(state.access, () =>
-    request<SignInGateway>("GET", "/v1/sign-in/gateway", { peer: peer_id }),
-  );
+  const { value, refusal } = useReading(state.access, () => request("GET", "/v1/sign-in/gateway", { peer: peer_id }));
   const problems = value?.problems ?? [refusal?.message ?? []].flat();
   return (
     <>

@@ -1,23 +1,9 @@
-import type {
-  AccessStatus,
-  ClusterDomain,
-  ClusterEvent,
-  Device,
-  DeviceDefaults,
-  Domain,
-  LicenseReply,
-  Network,
-  Overview,
-  Peer,
-  Report,
-  Rule,
-  Server,
-  Service,
-} from "@arctic/client";
+import type { ClusterEvent, Service } from "@arctic/client";
 import { RequestError, readPages, request } from "../api/request.ts";
 import { followEvents } from "../api/shared-events.ts";
 import { hasScope } from "./rights.ts";
-import { currentState, render, type Session, type State, update } from "./store.ts";
+import type { Session } from "./store.ts";
+import { currentState, render, type State, update } from "./store.ts";
 
 /**
  * Keeps the state up to date: reads everything once, then follows the agent's events and polls the peers for reports. A
@@ -177,7 +163,8 @@ async function refresh(): Promise<void> {
 }
 
 async function readEverything(): Promise<void> {
-  const session = await request<Session>("GET", "/v1/dashboard/session");
+  // Only the dashboard has this route, so it is no operation of the API.
+  const session: Session = await request("GET", "/v1/dashboard/session");
   const configuration = readInTurn(() => readConfiguration(session));
   await Promise.all([configuration, readOverview(), readLicense(), readReport(session.peer_id)]);
   if (following.signal.aborted) return;
@@ -208,47 +195,48 @@ async function readConfiguration(session: State["session"]): Promise<void> {
 }
 
 async function readOverview(): Promise<void> {
-  update({ overview: await request<Overview>("GET", "/v1/overview") });
+  update({ overview: await request("GET", "/v1/overview") });
 }
 
 /** Also drops the last report of a peer that is down or gone, because it would still show links and traffic. */
 async function readPeers(): Promise<void> {
-  const all = await readPages<Peer>("/v1/peers", "peers");
+  const all = await readPages("/v1/peers", "peers");
   const peers = all.filter(({ state }) => state !== "left" && state !== "revoked").sort(byName);
   const up = new Set<string>(peers.flatMap(({ id, is_down }) => (is_down === true ? [] : [id])));
   update({ peers, reportByPeer: new Map([...currentState().reportByPeer].filter(([id]) => up.has(id))) });
 }
 
 async function readServices(): Promise<void> {
-  update({ services: await readList<Service>("/v1/services", "services") });
+  update({ services: await readPages("/v1/services", "services").then(sorted) });
 }
 
 async function readAccess(session: State["session"]): Promise<void> {
   if (!hasScope({ session }, "access.read")) return;
   const [networks, rules, devices, deviceDefaults, domains, clusterDomain, access] = await Promise.all([
-    readList<Network>("/v1/networks", "networks"),
-    readList<Rule>("/v1/access/rules", "rules"),
-    readList<Device>("/v1/devices?enrolled=true", "devices"),
-    request<DeviceDefaults>("GET", "/v1/access/device-defaults"),
-    readList<Domain>("/v1/names/domains", "domains"),
-    request<ClusterDomain>("GET", "/v1/names/cluster-domain"),
-    request<AccessStatus>("GET", "/v1/access"),
+    readPages("/v1/networks", "networks").then(sorted),
+    readPages("/v1/access/rules", "rules").then(sorted),
+    readPages("/v1/devices?enrolled=true", "devices").then(sorted),
+    request("GET", "/v1/access/device-defaults"),
+    readPages("/v1/names/domains", "domains").then(sorted),
+    request("GET", "/v1/names/cluster-domain"),
+    request("GET", "/v1/access"),
   ]);
   update({ networks, rules, devices, deviceDefaults, domains, clusterDomain, access });
 }
 
 async function readServers(session: State["session"]): Promise<void> {
-  if (hasScope({ session }, "access.read")) update({ servers: await readList<Server>("/v1/names/servers", "servers") });
+  if (hasScope({ session }, "access.read"))
+    update({ servers: await readPages("/v1/names/servers", "servers").then(sorted) });
 }
 
 /** All pages of a list, sorted by name. */
-async function readList<T extends { readonly name: string }>(path: string, field: string): Promise<T[]> {
-  return (await readPages<T>(path, field)).sort(byName);
+function sorted<T extends { readonly name: string }>(items: readonly T[]): T[] {
+  return items.toSorted(byName);
 }
 
 /** Reloads one service with its latest traffic. Removes it from the state if it was deleted. */
 async function readService(id: string): Promise<void> {
-  const service = await request<Service>("GET", `/v1/services/${id}`).catch((error) => {
+  const service = await request("GET", `/v1/services/${id}`).catch((error) => {
     if (error instanceof RequestError && error.status === 404) return undefined;
     throw error;
   });
@@ -271,11 +259,11 @@ export function setService(id: string, service: Service | undefined): void {
 }
 
 async function readLicense(): Promise<void> {
-  update({ license: await request<LicenseReply>("GET", "/v1/license") });
+  update({ license: await request("GET", "/v1/license") });
 }
 
 async function readReport(peer: string): Promise<void> {
-  const report = await request<Report>("GET", "/v1/report", { peer });
+  const report = await request("GET", "/v1/report", { peer });
   const { peers, reportByPeer } = currentState();
   if (peers.some(({ id, is_down, is_follower }) => id === peer && (is_down || is_follower))) return;
   update({ reportByPeer: new Map(reportByPeer).set(peer, report) });

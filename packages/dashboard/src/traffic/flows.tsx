@@ -1,4 +1,3 @@
-import type { FlowList } from "@arctic/client";
 import {
   type FlowsView,
   flowDurationText,
@@ -29,7 +28,7 @@ export function FlowsPage({ state }: { readonly state: State }) {
     setView(undefined);
     run(async () => {
       const query = queryOf(form);
-      const poll = pollOf<FlowList>(`/v1/traffic/flows?${query}`, PATIENCE_MS);
+      const poll = pollOf(`/v1/traffic/flows?${query}`, PATIENCE_MS);
       await poll(gatewaysAmong(state.peers), (replies) => setView(mergeFlows(replies, Number(query.get("limit")))));
     });
   };

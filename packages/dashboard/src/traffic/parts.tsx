@@ -8,13 +8,14 @@ import {
   type TrafficNote,
 } from "@arctic/client/portable";
 import { isAgent } from "@arctic/planner";
+import type { ReplyAt } from "../api/replies.ts";
 import { request } from "../api/request.ts";
 
 /** A browser opens at most six connections to a host, so leave some for other requests. */
 const CONCURRENCY = 4;
 
-export function pollOf<T>(path: string, patienceMs: number): GatewayPoll<T> {
-  const ask = ({ id }: Pick<Peer, "id">) => request<T>("GET", path, { peer: id });
+export function pollOf<Path extends string>(path: Path, patienceMs: number): GatewayPoll<ReplyAt<"GET", Path>> {
+  const ask = ({ id }: Pick<Peer, "id">) => request("GET", path, { peer: id });
   return createGatewayPoll({ ask, concurrency: CONCURRENCY, patienceMs });
 }
 

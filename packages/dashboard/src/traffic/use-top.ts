@@ -21,7 +21,7 @@ export function useTop(peerId: string): LiveTop {
   useEffect(() => {
     setLive({});
     if (!isVisible) return;
-    const poll = pollOf<Top>(`/v1/traffic/top?limit=${topRowsToAsk(ROWS)}`, PATIENCE_MS);
+    const poll = pollOf(`/v1/traffic/top?limit=${topRowsToAsk(ROWS)}`, PATIENCE_MS);
     let isCurrent = true;
     let timer: ReturnType<typeof setTimeout> | undefined;
     // Each reply immediately replaces that gateway's previous reply, so a slow gateway delays only its own rows.

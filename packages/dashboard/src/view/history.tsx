@@ -20,7 +20,7 @@ const MAX_SHOWN = 1000;
 export function HistoryPage({ state }: { readonly state: State }) {
   const [limit, setLimit] = useState(PAGE);
   const { value: history, refusal } = useReading(`${limit} ${state.revision}`, () =>
-    request<History>("GET", `/v1/history?enrolled=true&limit=${limit}`),
+    request("GET", `/v1/history?enrolled=true&limit=${limit}`),
   );
   const mayUndo = hasScope(state, "access.write") && hasScope(state, "services.write");
   return (

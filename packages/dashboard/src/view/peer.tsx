@@ -142,7 +142,7 @@ function Checks({ checks }: Pick<Report, "checks">) {
 /** Asks the peer to check its host for settings that block services. */
 function HostCheck({ peer }: { readonly peer: Peer }) {
   const { isRunning, result, refusal, run } = useAction<NonNullable<Report["findings"]>>();
-  const check = async () => (await request<Report>("GET", "/v1/report?detail=host", { peer: peer.id })).findings ?? [];
+  const check = async () => (await request("GET", "/v1/report?detail=host", { peer: peer.id })).findings ?? [];
   return (
     <div class="stack" aria-live="polite">
       <button type="button" disabled={isRunning} onClick={() => run(check)}>

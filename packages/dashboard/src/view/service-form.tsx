@@ -49,11 +49,11 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
     try {
       const reply =
         service === undefined
-          ? request<Service>("POST", "/v1/services", {
+          ? request("POST", "/v1/services", {
               body: { ...bodyFrom(named), source_peer_id: draft.source },
               headers: { "if-none-match": "*" },
             })
-          : request<Service>("PUT", `/v1/services/${service.id}`, {
+          : request("PUT", `/v1/services/${service.id}`, {
               body: bodyFrom(named, service),
               headers: { "if-match": etag },
             });

@@ -94,9 +94,7 @@ function useTraffic({ id, source_peer_id }: Service) {
   useEffect(() => {
     const read = async () => {
       if (document.hidden) return;
-      const service = await request<Service>("GET", `/v1/services/${id}`, { peer: source_peer_id }).catch(
-        () => undefined,
-      );
+      const service = await request("GET", `/v1/services/${id}`, { peer: source_peer_id }).catch(() => undefined);
       if (service?.traffic === undefined) return;
       setLatest(service);
       const { pegasus, tempest } = service.traffic;

@@ -1,4 +1,4 @@
-import type { NamedEnd, Peer, Service, Trace, TraceRequest } from "@arctic/client";
+import type { Peer, Trace, TraceRequest } from "@arctic/client";
 import { networksOfDevice } from "@arctic/core/access";
 import { parseAnyAddress } from "@arctic/core/cidr";
 import {
@@ -145,13 +145,13 @@ async function runTrace(
 
 function tracerOf(peers: readonly Peer[]): Parameters<typeof traceToName>[0] {
   return {
-    trace: (peer, body) => request<Trace>("POST", "/v1/trace", { peer, body }),
+    trace: (peer, body) => request("POST", "/v1/trace", { peer, body }),
     exitOf: async (service) => {
-      const { target_peer_id: id } = await request<Service>("GET", `/v1/services/${service}`);
+      const { target_peer_id: id } = await request("GET", `/v1/services/${service}`);
       return { id, name: nameOf(peers, id) };
     },
     addressesOf: (name, peer) =>
-      request<NamedEnd>("GET", `/v1/access/addresses?${new URLSearchParams({ name })}`, { peer }).catch((error) => {
+      request("GET", `/v1/access/addresses?${new URLSearchParams({ name })}`, { peer }).catch((error) => {
         if (error instanceof RequestError && error.status === 404) return undefined;
         throw error;
       }),
