@@ -70,7 +70,7 @@ module.exports = {
       comment: "The packages for applications know core by what it exports, and nothing of the agent.",
       severity: "error",
       from: { path: "^packages/(host|team)/src" },
-      to: { path: "^packages/(agent|cli|dataplane|core/src/(?!index|host\\.|internal|channel\\.))" },
+      to: { path: "^packages/(agent|cli|dataplane|core/src/(?!index|host\\.|internal|base/pacing|channel\\.))" },
     },
     {
       name: "client-knows-only-core",
@@ -82,10 +82,13 @@ module.exports = {
     {
       name: "dataplane-knows-no-cluster",
       comment:
-        "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser, the match, the readers and the faults.",
+        "The data plane takes a plan and answers with what it observed. Of our code it imports only the CIDR parser, the match, the readers, the faults and pacing.",
       severity: "error",
       from: { path: "^packages/dataplane/src" },
-      to: { path: "^packages/(core|agent|cli)/", pathNot: "/(encoding/cidr|access/match|readers|faults)\\.ts$" },
+      to: {
+        path: "^packages/(core|agent|cli)/",
+        pathNot: "/(base/pacing|encoding/cidr|access/match|readers|faults)\\.ts$",
+      },
     },
     {
       name: "cli-speaks-to-the-api",
@@ -108,7 +111,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|(api/client/)?internal(-fleet)?\\.ts|addresses/forbidden-addresses\\.ts|platforms/|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|(api/client/)?internal(-fleet)?\\.ts|addresses/forbidden-addresses\\.ts|platforms/|base/pacing\\.ts|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

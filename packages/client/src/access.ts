@@ -3,6 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Decider, msFromRfc3339, type PeerId, type ServiceId, type SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
+import { backoffMs } from "@arctic/core/internal/pacing";
 import { capabilitiesOfAgent, emptyIfUnknown, isUnknownQuery, lacksApprovals } from "./compat/old-agents.ts";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
@@ -67,7 +68,7 @@ export function accessMethods(session: Session, extra: CallHeaders) {
         const sign = maySign ? signerFor(error.details) : undefined;
         if (sign === undefined) throw error;
         // Behind a load balancer, two agents may disagree until gossip has reached both.
-        if (tries > 1) await sleep(RETRY_MS * 2 ** tries);
+        if (tries > 1) await sleep(backoffMs(tries, RETRY_MS));
         records = await session.decision(sign, headers);
       }
     }

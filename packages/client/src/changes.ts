@@ -2,7 +2,9 @@
  * Turns the agent's events into typed changes. An event only triggers a reload of the affected lists, so a lost event
  * does not lose a change.
  */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs } from "@arctic/core/internal/pacing";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import type { Network, Rule } from "./schema/access.ts";
 import type { Device } from "./schema/device.ts";
@@ -70,7 +72,7 @@ export async function* followChanges<T extends Type>(
   const signal = AbortSignal.any([source.closed, ...(options.signal ? [options.signal] : [])]);
   const valuesByType = new Map<Type, Values>();
   let state: "starting" | SyncState["type"] = "starting";
-  let retryMs = FIRST_RETRY_MS;
+  let pauses = 0;
   while (!signal.aborted) {
     try {
       await source.reconnect();
@@ -84,7 +86,7 @@ export async function* followChanges<T extends Type>(
         }
         if (state !== "synced" && !signal.aborted) yield { type: "synced" };
         state = "synced";
-        retryMs = FIRST_RETRY_MS;
+        pauses = 0;
       }
     } catch (error) {
       if (signal.aborted) return;
@@ -92,8 +94,8 @@ export async function* followChanges<T extends Type>(
       if (state === "synced") yield { type: "disconnected", error };
       state = "disconnected";
     }
-    await sleep(retryMs, undefined, { signal }).catch(() => undefined);
-    retryMs = Math.min(2 * retryMs, LAST_RETRY_MS);
+    await sleep(backoffMs(pauses, FIRST_RETRY_MS, LAST_RETRY_MS), undefined, { signal }).catch(() => undefined);
+    pauses += 1;
   }
 }
 

@@ -1,5 +1,6 @@
 import type { PeerId } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { backoffMs } from "@arctic/core/internal/pacing";
 import type {
   ActivityReport,
   DataplaneIdentity,
@@ -330,7 +331,7 @@ export class DataplaneSync {
     this.#failures += 1;
     this.#status = { type: "absent", fault: found };
     this.#options.onObserved();
-    this.#scheduleWithin(Math.min(BACKOFF_MS.first * 2 ** (this.#failures - 1), BACKOFF_MS.last));
+    this.#scheduleWithin(backoffMs(this.#failures - 1, BACKOFF_MS.first, BACKOFF_MS.last));
   }
 
   async #applyOrObserve(link: DataplaneLink, plan: NetworkPlan, text: string): Promise<Observation> {

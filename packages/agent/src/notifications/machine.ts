@@ -4,6 +4,7 @@
 
 import { rfc3339FromMs } from "@arctic/core";
 import type { Fault } from "@arctic/core/faults";
+import { backoffMs } from "@arctic/core/internal/pacing";
 import type { ProblemEvent } from "./events.ts";
 import type { Observation } from "./observation.ts";
 import { createTracker, type OpenProblem, openProblems, type Tracker, track } from "./tracker.ts";
@@ -161,8 +162,8 @@ function refused(state: State, failure: Failure, { elapsedMs }: Now): State {
 
 function failed(state: State, failure: Failure, { elapsedMs, wallMs }: Now): State {
   const count = (state.failure?.count ?? 0) + 1;
-  const backoffMs = Math.min(FIRST_RETRY_MS * 2 ** (count - 1), LONGEST_RETRY_MS);
-  const waitMs = Math.max(backoffMs, Math.min(failure.retryAfterMs ?? 0, LONGEST_RETRY_AFTER_MS));
+  const pauseMs = backoffMs(count - 1, FIRST_RETRY_MS, LONGEST_RETRY_MS);
+  const waitMs = Math.max(pauseMs, Math.min(failure.retryAfterMs ?? 0, LONGEST_RETRY_AFTER_MS));
   const isCutOff = state.isAlone && !failure.wasAnswered;
   const queue = isCutOff
     ? { ...state.queue, cut_off_at: state.queue.cut_off_at ?? rfc3339FromMs(wallMs) }

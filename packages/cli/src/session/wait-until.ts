@@ -1,5 +1,7 @@
 /** Waits until a change has reached the cluster's peers. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { backoffMs } from "@arctic/core/internal/pacing";
 import { EXIT, Failure } from "../host/failure.ts";
 
 const CONVERGE_TIMEOUT_MS = 60_000;
@@ -7,8 +9,7 @@ const CONVERGE_TIMEOUT_MS = 60_000;
 /** Polls until `missing` returns nothing. Throws a Failure after the time limit. */
 export async function waitUntil(what: string, missing: () => Promise<readonly string[]>): Promise<void> {
   const endAt = Date.now() + CONVERGE_TIMEOUT_MS;
-  let pauseMs = 100;
-  while (true) {
+  for (let pauses = 0; ; pauses += 1) {
     const left = await missing();
     if (left.length === 0) return;
     if (Date.now() >= endAt) {
@@ -22,7 +23,6 @@ export async function waitUntil(what: string, missing: () => Promise<readonly st
         },
       );
     }
-    await sleep(pauseMs);
-    pauseMs = Math.min(pauseMs * 2, 2000);
+    await sleep(backoffMs(pauses, 100, 2000));
   }
 }

@@ -2,6 +2,7 @@
  * A token bucket that limits the duplicates on a path. During a download, duplicates take less than a tenth of the
  * path's traffic. Otherwise they may double the small flows, until queueing delay builds up. Pure.
  */
+import { TokenBucket } from "@arctic/core/internal/pacing";
 import { DUPLICATE_BUDGET_TIMING } from "../base/timing/repair.ts";
 
 const SHARE_BESIDE_DOWNLOAD = 0.08;
@@ -21,8 +22,7 @@ export class DuplicateBudget {
   /** The fraction of the packets' bytes that may be duplicated while no download runs. */
   #share = 1;
   #downloadBytesPerMs = 0;
-  #tokens = 0;
-  #filledAt = 0;
+  readonly #bucket = new TokenBucket(0);
 
   /** Adjusts the rate: additive increase, multiplicative decrease. Call it twice a second. */
   adapt({ downloadBytesPerMs, standingQueueMs }: PathLoad): void {
@@ -34,13 +34,10 @@ export class DuplicateBudget {
   /** Accounts for a sent packet of this size. Returns whether to duplicate the packet. */
   admit(bytes: number, now: number): boolean {
     const download = this.#downloadBytesPerMs * SHARE_BESIDE_DOWNLOAD;
-    const earned = download * (now - this.#filledAt) + bytes * (download > 0 ? SHARE_BESIDE_DOWNLOAD : this.#share);
     const depth = Math.max(LEAST_DEPTH_BYTES, 2 * bytes, download * DUPLICATE_BUDGET_TIMING.depthMs);
-    this.#tokens = Math.min(depth, this.#tokens + earned);
-    this.#filledAt = now;
+    this.#bucket.resize(depth, download, now);
+    this.#bucket.add(bytes * (download > 0 ? SHARE_BESIDE_DOWNLOAD : this.#share));
     const reserve = download > 0 && bytes > SMALL_BYTES ? depth / 2 : 0;
-    if (this.#tokens - bytes < reserve) return false;
-    this.#tokens -= bytes;
-    return true;
+    return this.#bucket.tokens - bytes >= reserve && this.#bucket.take(bytes, now);
   }
 }

@@ -1,3 +1,4 @@
+import { backoffMs } from "@arctic/core/internal/pacing";
 import type { PathModel } from "../activity/path-model.ts";
 import { PROBE_BYTES, type ProbeBudget } from "../activity/probe-budget.ts";
 import { PATH_LOSS_TIMING } from "../base/timing/repair.ts";
@@ -368,6 +369,6 @@ const NO_BACKOFF: Backoff = { durationMs: 0, until: Number.NEGATIVE_INFINITY };
 /** Doubles the duration, unless the last backoff ended long ago. */
 function nextBackoff(last: Backoff, boundsMs: Readonly<Record<"first" | "longest", number>>, now: number): Backoff {
   const isRepeated = now - last.until < boundsMs.longest;
-  const durationMs = isRepeated ? Math.min(boundsMs.longest, 2 * last.durationMs) : boundsMs.first;
+  const durationMs = isRepeated ? backoffMs(1, last.durationMs, boundsMs.longest) : boundsMs.first;
   return { durationMs, until: now + durationMs };
 }

@@ -1,3 +1,4 @@
+import { backoffMs } from "@arctic/core/internal/pacing";
 import * as z from "zod";
 import { HANDSHAKE_FRESH_MS, PEER_KEYS_TIMING } from "../base/timing/tempest.ts";
 import type { DesiredTunnelPeer } from "../planning/desired.ts";
@@ -131,7 +132,7 @@ function followed(
   if (statusByKey.get(announced)?.handshakeAt !== undefined) return chosen(key, announced, now);
   if (hasSession(statusByKey.get(previous), now, own)) return carrying === previous ? key : chosen(key, previous, now);
   const other = carrying === announced ? previous : announced;
-  const tryMs = Math.min(PEER_KEYS_TIMING.tryMs.first * 2 ** key.tries, PEER_KEYS_TIMING.tryMs.most);
+  const tryMs = backoffMs(key.tries, PEER_KEYS_TIMING.tryMs.first, PEER_KEYS_TIMING.tryMs.most);
   const dueAt = Math.max(key.chosenAt, own.at) + tryMs * (own.publicKey > key.announced ? YIELDING_FACTOR : 1);
   return now < dueAt ? key : { ...key, carrying: other, chosenAt: now, tries: key.tries + 1 };
 }

@@ -1,3 +1,4 @@
+import { backoffMs } from "@arctic/core/internal/pacing";
 import { CHOICE_TIMING } from "../base/timing/uplinks.ts";
 import type { UplinkSetting, UplinkState } from "../contract/uplinks.ts";
 
@@ -84,7 +85,7 @@ export class UplinkChoice {
     const left = this.#leftByName.get(name);
     const isRepeated = left !== undefined && now - left.at <= CHOICE_TIMING.forgetMs;
     const patienceMs = isRepeated
-      ? Math.min(2 * left.patienceMs, CHOICE_TIMING.patienceMs.longest)
+      ? backoffMs(1, left.patienceMs, CHOICE_TIMING.patienceMs.longest)
       : CHOICE_TIMING.patienceMs.first;
     this.#leftByName.set(name, { at: now, patienceMs, recentLoss });
     this.#betterSinceByName.clear();

@@ -1,3 +1,4 @@
+import { TokenBucket } from "@arctic/core/internal/pacing";
 import { MONITOR_TIMING } from "../base/timing/uplinks.ts";
 import { type Probe, type Round, UplinkHealth } from "./health.ts";
 
@@ -40,8 +41,8 @@ interface Uplink {
   readonly health: UplinkHealth;
   isStandby: boolean;
   probedAt: number;
-  /** A token bucket for the extra probes that a standby uplink may send beyond its pace. */
-  tokens: number;
+  /** The extra probes that a standby uplink may send beyond its pace. */
+  readonly extra: TokenBucket;
 }
 
 const TARGETS_PER_UPLINK = 2;
@@ -75,7 +76,11 @@ export class UplinkMonitor {
   /** Sets the uplinks to monitor. An omitted uplink loses its history. */
   setUplinks(uplinks: readonly MonitoredUplink[]): void {
     const uplinkOf = ({ name, isStandby }: MonitoredUplink): Uplink => {
-      const fresh = { health: new UplinkHealth(name), probedAt: Number.NEGATIVE_INFINITY, tokens: EXTRA.maxTokens };
+      const fresh = {
+        health: new UplinkHealth(name),
+        probedAt: Number.NEGATIVE_INFINITY,
+        extra: new TokenBucket(EXTRA.maxTokens),
+      };
       return { ...(this.#uplinkByName.get(name) ?? fresh), isStandby };
     };
     this.#uplinkByName = new Map(uplinks.map((uplink) => [uplink.name, uplinkOf(uplink)]));
@@ -139,9 +144,9 @@ export class UplinkMonitor {
     const idleMs = mode === "resting" ? restingMs : this.#pace.idleMs;
     const standbyMs = Math.max(idleMs, this.#pace.standbyMs);
     if (!uplink.isStandby && mode === "busy") return fastMs;
-    if (uplink.isStandby && uplink.tokens < 1) return standbyMs;
+    if (uplink.isStandby && uplink.extra.tokens < 1) return standbyMs;
     if (uplink.health.state === "unknown" && uplink.isStandby && uplinks.some(isAnswering)) return idleMs;
-    const wakeAfter = uplink.tokens > EXTRA.maxTokens / 2 ? WAKE_AFTER_OVERDUE.rich : WAKE_AFTER_OVERDUE.poor;
+    const wakeAfter = uplink.extra.tokens > EXTRA.maxTokens / 2 ? WAKE_AFTER_OVERDUE.rich : WAKE_AFTER_OVERDUE.poor;
     const alarms = uplinks.flatMap(({ health: { alarm, state } }) => {
       if (alarm === undefined || state === "down") return [];
       return uplink.isStandby && alarm !== uplink.health.alarm && alarm.overdue < wakeAfter ? [] : alarm.since;
@@ -152,7 +157,7 @@ export class UplinkMonitor {
 
   #charge(uplink: Uplink, now: number): void {
     const earned = ((now - uplink.probedAt) / this.#pace.standbyMs) * (1 + EXTRA.share);
-    uplink.tokens = Math.min(EXTRA.maxTokens, uplink.tokens + earned - (uplink.isStandby ? 1 : 0));
+    uplink.extra.add(earned - (uplink.isStandby ? 1 : 0));
     uplink.probedAt = now;
   }
 

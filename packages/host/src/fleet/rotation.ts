@@ -5,7 +5,7 @@
 
 import type { Crypto } from "@arctic/core";
 import { base64urlFromBytes, bytesFromBase64url, founderOf } from "@arctic/core";
-import { ChaCha20Poly1305 } from "@stablelib/chacha20poly1305";
+import { ChaCha20Poly1305 } from "@arctic/core/internal/fleet";
 import type { Device } from "../device/device.ts";
 import { endKey } from "../membership/decisions.ts";
 import type { Invite } from "../membership/invite.ts";

@@ -1,5 +1,7 @@
 /** Dials the addresses that the application has given, so that a node finds its fleet, and the parts of a fleet meet. */
+
 import type { ClusterNode, PeerBody } from "@arctic/core";
+import { backoffMs } from "@arctic/core/internal/pacing";
 import { clock } from "../base/clock.ts";
 import { HostError } from "../base/host-error.ts";
 import type { Device } from "../device/device.ts";
@@ -84,7 +86,7 @@ export class SeedSearch {
       const unknown = [...ordered].filter((address) => !known.has(address)).slice(0, DIALS_AT_ONCE);
       const chosen = unknown.length === 0 && count % KNOWN_EVERY === 0 ? others.slice(0, 1) : unknown;
       for (const address of chosen) device.engine.tryFeed({ type: "join", address });
-      const pauseMs = Math.min(PAUSES_MS.first * 2 ** (count - 1), isAlone ? PAUSES_MS.alone : PAUSES_MS.longest);
+      const pauseMs = backoffMs(count - 1, PAUSES_MS.first, isAlone ? PAUSES_MS.alone : PAUSES_MS.longest);
       cancel = clock.after(pauseMs, () => void round(count + 1));
     };
     device.onDialled = (address, hasMet) => {

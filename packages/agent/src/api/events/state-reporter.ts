@@ -1,6 +1,7 @@
 import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
 import { SESSION_CLAIMS } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
+import { TokenBucket } from "@arctic/core/internal/pacing";
 import { entryOf } from "@arctic/planner";
 import { ownProblems } from "../../compat/api/old-peers.ts";
 import type { Clock } from "../../host/clock.ts";
@@ -71,7 +72,7 @@ function keepRecord(
   wanted: (held?: object) => object | undefined,
 ): () => void {
   const id = peer.identity.peerId;
-  let fullAtMs = 0;
+  const budget = new TokenBucket(BURST, 1 / REFILL_MS);
   let cancel: (() => void) | undefined;
 
   const update = () => {
@@ -86,14 +87,14 @@ function keepRecord(
     try {
       // A refused write, for example just after startup, is retried after the next observation.
       const rejection = peer.feed({ type: "write", kind, id, body });
-      if (rejection === undefined) fullAtMs = Math.max(fullAtMs, clock.elapsedMs()) + REFILL_MS;
+      if (rejection === undefined) budget.add(-1);
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
     }
   };
 
   const schedule = () => {
-    cancel ??= clock.after(Math.max(DEBOUNCE_MS, fullAtMs - BURST * REFILL_MS - clock.elapsedMs()), update);
+    cancel ??= clock.after(Math.max(DEBOUNCE_MS, budget.waitMs(0, clock.elapsedMs())), update);
   };
   const unsubscribe = peer.subscribe((notice) => {
     if (notice.type === "stopped") {

@@ -131,14 +131,17 @@ function withDevices(trace: Trace, { source, destination, file_warning }: Device
   else if (source !== undefined)
     hops = hops.map((hop) => (hop.name === "entry" ? withState(hop, source, file_warning?.text) : hop));
   const hasAnswered = trace.hops.some(({ name, status }) => name === "destination" && status === "ok");
-  if (destination !== undefined && isAbsent(destination) && !hasAnswered)
-    hops = failAt(hops, "destination", destination.text);
-  return { ...trace, hops: [source, destination].reduce(withLapse, hops) };
+  const isDestinationNamed = destination !== undefined && isAbsent(destination) && !hasAnswered;
+  if (isDestinationNamed) hops = failAt(hops, "destination", destination.text);
+  const hasEntered = trace.hops.some(({ name, status }) => name === "entry" && status !== "failing");
+  if (source !== undefined && !isAbsent(source) && !hasEntered) hops = withLapse(hops, source);
+  if (destination !== undefined && !isDestinationNamed) hops = withLapse(hops, destination);
+  return { ...trace, hops };
 }
 
-/** Adds an ended lease to the first failure, unless a hop mentions it already. */
-function withLapse(hops: Hop[], state: DeviceState | undefined): Hop[] {
-  if (state === undefined || !isLapsed(state) || hops.some(({ text }) => text.includes(state.text))) return hops;
+/** Adds an ended lease to the first failure. */
+function withLapse(hops: Hop[], state: DeviceState): Hop[] {
+  if (!isLapsed(state)) return hops;
   const failure = hops.find(({ status }) => status === "failing");
   return hops.map((hop) => (hop === failure ? { ...hop, text: `${hop.text}; also, ${state.text}` } : hop));
 }

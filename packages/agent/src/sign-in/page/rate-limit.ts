@@ -1,3 +1,5 @@
+import { TokenBucket } from "@arctic/core/internal/pacing";
+
 /** The number of buckets is bounded, because visitors choose their own addresses. */
 const MAX_BUCKETS = 10_000;
 
@@ -5,8 +7,8 @@ const MAX_BUCKETS = 10_000;
 export class RateLimit {
   readonly #burst: number;
   readonly #refillMs: number;
-  /** When each bucket is full again. The most recently used bucket comes last. */
-  readonly #fullAtMsByKey = new Map<string, number>();
+  /** The most recently used bucket comes last. */
+  readonly #bucketByKey = new Map<string, TokenBucket>();
 
   /** @param refillMs the time in which a bucket gains one token */
   constructor(burst: number, refillMs: number) {
@@ -16,13 +18,13 @@ export class RateLimit {
 
   /** Takes a token. Returns false if the bucket is empty. */
   take(key: string, nowMs: number): boolean {
-    const buckets = this.#fullAtMsByKey;
-    const fullAtMs = Math.max(buckets.get(key) ?? nowMs, nowMs) + this.#refillMs;
-    if (fullAtMs - nowMs > this.#burst * this.#refillMs) return false;
+    const buckets = this.#bucketByKey;
+    const bucket = buckets.get(key) ?? new TokenBucket(this.#burst, 1 / this.#refillMs);
+    if (!bucket.take(1, nowMs)) return false;
     buckets.delete(key);
-    buckets.set(key, fullAtMs);
-    for (const [oldest, atMs] of buckets) {
-      if (atMs > nowMs && buckets.size <= MAX_BUCKETS) break;
+    buckets.set(key, bucket);
+    for (const [oldest, its] of buckets) {
+      if (its.waitMs(this.#burst, nowMs) > 0 && buckets.size <= MAX_BUCKETS) break;
       buckets.delete(oldest);
     }
     return true;

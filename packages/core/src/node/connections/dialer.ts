@@ -1,4 +1,5 @@
 import * as LIMITS from "../../base/limits.ts";
+import { backoffMs } from "../../base/pacing.ts";
 import type { Rejection } from "../../base/rejection.ts";
 import { MINUTE_MS, type Millis } from "../../base/time.ts";
 import type { PeerId } from "../../identity/id.ts";
@@ -327,7 +328,7 @@ export class Dialer {
 
   /** Exponential backoff: 1 s, 2 s, 4 s and so on up to about a minute, plus up to 50% jitter. */
   #backoffMs(failed: number): number {
-    return LIMITS.dialBackoffMs * 2 ** (Math.min(failed, 7) - 1) * (1 + this.#state.random() / 2);
+    return backoffMs(failed - 1, LIMITS.dialBackoffMs, 64 * LIMITS.dialBackoffMs) * (1 + this.#state.random() / 2);
   }
 }
 

@@ -1,6 +1,7 @@
 /** Chooses the peers to dial again after their regular dials have failed. */
 
 import * as LIMITS from "../../base/limits.ts";
+import { backoffMs } from "../../base/pacing.ts";
 import type { PeerId } from "../../identity/id.ts";
 import type { NodeState } from "../state/state.ts";
 
@@ -10,7 +11,7 @@ type Redial = (peer: PeerId, pauseMs: number) => void;
 export class PartitionHealing {
   readonly #state: NodeState;
   readonly #redial: Redial;
-  #probeEveryMs = LIMITS.probeFirstMs;
+  #probes = 0;
 
   constructor(state: NodeState, redial: Redial) {
     this.#state = state;
@@ -40,8 +41,8 @@ export class PartitionHealing {
 
   /** Resets the backoff of the probes, because one more peer is gone. */
   probeSoon(): void {
-    this.#probeEveryMs = LIMITS.probeFirstMs;
-    this.#state.timers.setSooner("probe", this.#probeEveryMs * (0.5 + this.#state.random()), () => this.#probe());
+    this.#probes = 0;
+    this.#state.timers.setSooner("probe", LIMITS.probeFirstMs * (0.5 + this.#state.random()), () => this.#probe());
   }
 
   #pauseMsFor(peer: PeerId): number {
@@ -60,8 +61,9 @@ export class PartitionHealing {
     const [one] = this.#state.someOf(gone, 1);
     if (one === undefined) return;
     this.#redial(one, 0);
-    this.#probeEveryMs = Math.min(2 * this.#probeEveryMs, LIMITS.unreachableRetryMs);
-    timers.set("probe", this.#probeEveryMs * (0.5 + this.#state.random()), () => this.#probe());
+    this.#probes += 1;
+    const pauseMs = backoffMs(this.#probes, LIMITS.probeFirstMs, LIMITS.unreachableRetryMs);
+    timers.set("probe", pauseMs * (0.5 + this.#state.random()), () => this.#probe());
   }
 
   #isGone(peer: PeerId): boolean {

@@ -1,4 +1,5 @@
 import * as LIMITS from "../../base/limits.ts";
+import { TokenBucket } from "../../base/pacing.ts";
 import type { PeerId } from "../../identity/id.ts";
 import type { LinkId } from "../contract/input.ts";
 import type { SerializedRecord } from "../state/outbox.ts";
@@ -17,7 +18,7 @@ interface Report extends SerializedRecord {
 export class ReportRelay {
   readonly #state: NodeState;
   readonly #waitingByOwner = new Map<PeerId, Report>();
-  #tokens: number = LIMITS.reportBurst;
+  readonly #budget = new TokenBucket(LIMITS.reportBurst, 1 / LIMITS.reportEveryMs);
 
   constructor(state: NodeState) {
     this.#state = state;
@@ -31,22 +32,15 @@ export class ReportRelay {
   }
 
   #pass(): void {
+    const { timers, now } = this.#state;
     for (const [owner, report] of this.#waitingByOwner) {
-      if (this.#tokens === 0) return;
-      this.#tokens -= 1;
+      if (!this.#budget.take(1, now.monotonic)) {
+        timers.setSooner("report token", Math.ceil(this.#budget.waitMs(1, now.monotonic)), () => this.#pass());
+        return;
+      }
       this.#waitingByOwner.delete(owner);
       this.#send(report);
-      this.#refillLater();
     }
-  }
-
-  #refillLater(): void {
-    if (this.#state.timers.has("report token")) return;
-    this.#state.timers.set("report token", LIMITS.reportEveryMs, () => {
-      this.#tokens += 1;
-      this.#pass();
-      if (this.#tokens < LIMITS.reportBurst) this.#refillLater();
-    });
   }
 
   /** Sends a record to some random members, never back over the link on which it arrived. */

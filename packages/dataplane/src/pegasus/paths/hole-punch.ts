@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { backoffMs } from "@arctic/core/internal/pacing";
 import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
 import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
 import { type PathProfile, profileOf } from "../../base/path-profiles.ts";
@@ -49,7 +50,7 @@ export class HolePunch {
   /** When the unanswered offer was sent. Only one answer counts, because each answer starts a burst of requests. */
   #offeredAt: number | undefined;
   #offerAgainAt = 0;
-  #offerAgainMs: number = TIMERS.punchOfferFirstMs;
+  #offerCount = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: HolePunchOptions) {
@@ -72,9 +73,9 @@ export class HolePunch {
   offer(): void {
     const now = performance.now();
     if (now < this.#offerAgainAt) return;
-    this.#offerAgainAt = now + this.#offerAgainMs;
     const longestMs = (this.#options.profile?.() ?? profileOf()).links.punchLongestMs;
-    this.#offerAgainMs = Math.min(2 * this.#offerAgainMs, longestMs);
+    this.#offerAgainAt = now + backoffMs(this.#offerCount, TIMERS.punchOfferFirstMs, longestMs);
+    this.#offerCount += 1;
     this.#gatherCandidates((own) => {
       this.#offeredAt = performance.now();
       this.#signal({ type: "offer", ...own });
@@ -156,7 +157,7 @@ export class HolePunch {
       const isOther = before !== undefined && formatEndpoint(before.endpoint) !== formatEndpoint(candidate);
       if (isOther && answeredAt - before.answeredAt < TIMERS.punchProvenMs) return;
       this.#found = { endpoint: candidate, answeredAt };
-      this.#offerAgainMs = TIMERS.punchOfferFirstMs;
+      this.#offerCount = 0;
     });
   }
 

@@ -1,3 +1,4 @@
+import { backoffMs } from "@arctic/core/internal/pacing";
 import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import { FIRST_MESSAGE_CHANNEL, type PeerLink, roleOf } from "../flows/lane.ts";
@@ -97,10 +98,7 @@ export function pathOf(slots: readonly LinkSlot[]): PegasusCounters["links"][num
 /** @param random from 0 to 1. */
 export function redialDelayMs(peer: PegasusPeer, failures: number, isAwaited: boolean, random: number): number {
   const longestMs = profileOf(peer).links.redialLongestMs;
-  const fullMs = Math.min(
-    isAwaited ? TIMERS.redialUrgentMs : longestMs,
-    TIMERS.redialFirstMs * 2 ** Math.min(failures, 10),
-  );
+  const fullMs = backoffMs(Math.min(failures, 10), TIMERS.redialFirstMs, isAwaited ? TIMERS.redialUrgentMs : longestMs);
   return fullMs * (0.5 + random / 2);
 }
 

@@ -1,3 +1,4 @@
+import { TokenBucket } from "@arctic/core/internal/pacing";
 import type { Clock } from "../flows/clock.ts";
 
 /**
@@ -19,8 +20,7 @@ export class RetryQueue {
   readonly #clock: Clock;
   /** One queue for each number of failures, oldest retry first. */
   readonly #waiting = Array.from({ length: MANY_FAILURES + 1 }, () => new Set<Retry>());
-  /** When the token bucket is full again. */
-  #fullAt = Number.NEGATIVE_INFINITY;
+  readonly #budget = new TokenBucket(RETRY_BURST, 1 / INTERVAL_MS);
   #isPaused = false;
 
   constructor(clock: Clock) {
@@ -45,13 +45,12 @@ export class RetryQueue {
       const queue = this.#waiting.find(({ size }) => size > 0);
       const [dial] = queue ?? [];
       if (dial === undefined) return;
-      const now = this.#clock.nowMs();
-      if (this.#fullAt - now >= RETRY_BURST * INTERVAL_MS) {
+      if (this.#budget.waitMs(1, this.#clock.nowMs()) > 0) {
         this.#pause();
         return;
       }
       queue?.delete(dial);
-      if (dial() !== false) this.#fullAt = Math.max(this.#fullAt, now) + INTERVAL_MS;
+      if (dial() !== false) this.#budget.add(-1);
     }
   }
 

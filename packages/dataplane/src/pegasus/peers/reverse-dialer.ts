@@ -1,3 +1,4 @@
+import { backoffMs } from "@arctic/core/internal/pacing";
 import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import * as TIMERS from "../flows/timers.ts";
@@ -118,7 +119,7 @@ export class ReverseDialer {
   }
 
   #backOff(longestMs: number): number {
-    const fullMs = Math.min(longestMs, TIMERS.reverseDialFirstMs * 2 ** this.#failures);
+    const fullMs = backoffMs(this.#failures, TIMERS.reverseDialFirstMs, longestMs);
     this.#failures = Math.min(this.#failures + 1, 10);
     return fullMs * (0.5 + this.#options.network.random() / 2);
   }

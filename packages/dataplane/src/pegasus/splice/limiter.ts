@@ -1,3 +1,4 @@
+import { TokenBucket } from "@arctic/core/internal/pacing";
 import { LIMITER_TIMING } from "../../base/timing/pegasus.ts";
 import { buffers, type PooledBuffer } from "../buffers/buffer-pool.ts";
 
@@ -57,8 +58,8 @@ export class Limiter {
     const now = this.#clock.nowMs();
     this.#bitsPerSecond = bitsPerSecond;
     if (bitsPerSecond === 0) this.#bucket = undefined;
-    else if (this.#bucket === undefined) this.#bucket = new TokenBucket(bitsPerSecond, now);
-    else this.#bucket.setRate(bitsPerSecond, now);
+    else if (this.#bucket === undefined) this.#bucket = new TokenBucket(burstOf(bitsPerSecond), bitsPerSecond / 8000);
+    else this.#bucket.resize(burstOf(bitsPerSecond), bitsPerSecond / 8000, now);
     this.#restart();
   }
 
@@ -110,7 +111,7 @@ export class Limiter {
       const [paced] = queue;
       if (paced === undefined) return;
       const bucket = this.#bucket;
-      const bytes = Math.min(paced.waitingBytes, bucket?.sliceBytes ?? Number.POSITIVE_INFINITY);
+      const bytes = Math.min(paced.waitingBytes, bucket ? sliceOf(this.#bitsPerSecond) : Number.POSITIVE_INFINITY);
       if (bucket !== undefined && !bucket.take(bytes, this.#clock.nowMs())) {
         this.#maxWaiting = Math.max(this.#maxWaiting, this.#waitingFlows);
         this.#cancelTimer = this.#clock.after(bucket.waitMs(bytes, this.#clock.nowMs()), () => this.#restart());
@@ -181,55 +182,9 @@ export class Pacer implements Paced {
 const MIN_BURST_BYTES = 4096;
 const SLICES_PER_BURST = 10;
 
-/** A token bucket that holds the bytes of 50 ms. The caller passes the current time, in milliseconds. */
-class TokenBucket {
-  #bytesPerMs: number;
-  #burstBytes: number;
-  #tokens: number;
-  #filledAt: number;
-
-  /** @param bitsPerSecond greater than 0. */
-  constructor(bitsPerSecond: number, nowMs: number) {
-    this.#bytesPerMs = bitsPerSecond / 8000;
-    this.#burstBytes = burstOf(bitsPerSecond);
-    this.#tokens = this.#burstBytes;
-    this.#filledAt = nowMs;
-  }
-
-  /**
-   * The maximum number of bytes to take at once. It is a fraction of the burst, so that flows take turns within a
-   * burst.
-   */
-  get sliceBytes(): number {
-    return Math.max(MIN_BURST_BYTES / 4, Math.floor(this.#burstBytes / SLICES_PER_BURST));
-  }
-
-  setRate(bitsPerSecond: number, nowMs: number): void {
-    this.#fill(nowMs);
-    this.#bytesPerMs = bitsPerSecond / 8000;
-    this.#burstBytes = burstOf(bitsPerSecond);
-    this.#tokens = Math.min(this.#tokens, this.#burstBytes);
-  }
-
-  /** Takes `bytes` (at most a slice) and returns true, or takes nothing and returns false. */
-  take(bytes: number, nowMs: number): boolean {
-    this.#fill(nowMs);
-    if (this.#tokens < bytes) return false;
-    this.#tokens -= bytes;
-    return true;
-  }
-
-  /** Milliseconds until `bytes` can be taken. */
-  waitMs(bytes: number, nowMs: number): number {
-    this.#fill(nowMs);
-    return Math.max(0, (bytes - this.#tokens) / this.#bytesPerMs);
-  }
-
-  #fill(nowMs: number): void {
-    const passedMs = Math.max(0, nowMs - this.#filledAt);
-    this.#filledAt = nowMs;
-    this.#tokens = Math.min(this.#burstBytes, this.#tokens + passedMs * this.#bytesPerMs);
-  }
+/** The most bytes to take at once. It is a fraction of the burst, so that flows take turns within a burst. */
+function sliceOf(bitsPerSecond: number): number {
+  return Math.max(MIN_BURST_BYTES / 4, Math.floor(burstOf(bitsPerSecond) / SLICES_PER_BURST));
 }
 
 function burstOf(bitsPerSecond: number): number {

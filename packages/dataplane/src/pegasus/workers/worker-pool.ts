@@ -1,3 +1,4 @@
+import { backoffMs } from "@arctic/core/internal/pacing";
 import type { ExitReport } from "../../contract/exit-report.ts";
 import type { PacketLog } from "../../linux/netlink/packet-log.ts";
 import type { DroppedValues } from "../../linux/reading/plausible.ts";
@@ -226,7 +227,7 @@ export class WorkerPool {
   }
 
   #restartLater(slot: WorkerSlot): void {
-    const delayMs = Math.min(TIMERS.workerRestartLongestMs, TIMERS.workerRestartFirstMs * 2 ** (slot.deaths - 1));
+    const delayMs = backoffMs(slot.deaths - 1, TIMERS.workerRestartFirstMs, TIMERS.workerRestartLongestMs);
     clearTimeout(slot.restart);
     slot.restart = setTimeout(() => {
       slot.restart = undefined;
