@@ -111,15 +111,17 @@ export const windowPingMs = 2 * SECOND_MS;
 export const pushLinks = 6;
 /** More new records than this in one push are a burst. */
 export const burstRecords = 16;
+export const burstFrameEveryMs = 20;
 export const pushEveryMs = 100;
 export const offerAfterMs = 100;
 export const offerEntries = 1024;
 export const rangesPerMessage = 256;
 /** A registry with fewer records sends the differing buckets whole, which saves two round trips. */
 export const rangesFromRecords = 512;
-/** A peer offers its own records once in this many heartbeats: all of them at first, and later a few in turn. */
+/** A peer offers its own records once in this many heartbeats: many at first, and later a few in turn. */
 export const ownRecordsOfferedEvery = 10;
 export const ownRecordsOfferedAgain = 8;
+export const ownRecordsOfferedFirst = 1024;
 /** The shortest time between two comparisons with other peers. */
 export const comparedEveryMs = 500;
 

@@ -76,6 +76,9 @@ export class AntiEntropy {
     if (now < (answeredAt.get(group) ?? Number.NEGATIVE_INFINITY) + LIMITS.comparedEveryMs) return;
     answeredAt.set(group, now);
     if (has_ranges && this.#state.registry.size >= LIMITS.rangesFromRecords) {
+      // One comparison repairs both directions. If both sides have just begun one, only the higher id answers.
+      const begunAt = this.#comparisons.of(link).get(group)?.attempts.lastAt ?? Number.NEGATIVE_INFINITY;
+      if (!is_answer && now < begunAt + LIMITS.comparedEveryMs && this.#state.self < link.peer) return;
       this.#narrow(
         link,
         group,

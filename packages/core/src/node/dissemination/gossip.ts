@@ -1,4 +1,5 @@
 import * as LIMITS from "../../base/limits.ts";
+import { TokenBucket } from "../../base/pacing.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import { compareVersions } from "../../registry/merge.ts";
 import type { SignedRecord } from "../../registry/record.ts";
@@ -32,6 +33,7 @@ export class Gossip {
   readonly #urgent = new Set<RecordKey>();
   /** The new records that came straight from their writers, by the writer's link. */
   readonly #toRelay = new Map<Link, RecordKey[]>();
+  readonly #frames = new TokenBucket(LIMITS.burstRecords, 1 / LIMITS.burstFrameEveryMs);
 
   constructor(state: NodeState, flowControl: FlowControl, heartbeats: Heartbeats, reports: ReachabilityReports) {
     this.#reports = reports;
@@ -62,7 +64,16 @@ export class Gossip {
   spread(): void {
     for (const [writer, keys] of this.#toRelay) this.#relay(writer, keys);
     this.#toRelay.clear();
-    if (this.#urgent.size > 0 || !this.#state.timers.has("push")) this.#push();
+    const { timers } = this.#state;
+    if (this.#isInBurst()) timers.setSooner("push", LIMITS.burstFrameEveryMs, () => this.#push());
+    else if (this.#urgent.size > 0 || !timers.has("push")) this.#push();
+  }
+
+  /** Each frame costs a system call and a cipher at each reader, so an application's quick writes share their frames. */
+  #isInBurst(): boolean {
+    const { hooks, now } = this.#state;
+    if (hooks.fleet === undefined || this.#urgent.size === 0) return false;
+    return [...this.#urgent].every((key) => key.startsWith("app.")) && !this.#frames.take(1, now.monotonic);
   }
 
   /** Compares with a few neighbours, because the lost peer may have sent its last records to only some nodes. */

@@ -109,7 +109,7 @@ export class Heartbeats {
 
   /**
    * Sends the regular heartbeat. Every tenth is followed by an offer of this peer's own records, in case the other side
-   * always reports equal hashes. The first offer on a link names them all, and gossip names each later record. Further
+   * always reports equal hashes. The first offer on a link names many, and gossip names each later record. Further
    * offers only repeat, so they name a few records in turn: an idle link's traffic must not grow with the registry.
    */
   #sendRegular(link: Link): void {
@@ -119,7 +119,10 @@ export class Heartbeats {
     if (sent.count % LIMITS.ownRecordsOfferedEvery !== 0) return;
     const own = this.#state.registry.ofOwner(this.#state.self);
     const from = sent.offered % own.length;
-    const entries = sent.offered === 0 ? own : own.slice(from, from + LIMITS.ownRecordsOfferedAgain);
+    const entries = own.slice(
+      from,
+      from + (sent.offered === 0 ? LIMITS.ownRecordsOfferedFirst : LIMITS.ownRecordsOfferedAgain),
+    );
     sent.offered += entries.length;
     sendOffer(this.#state.outbox, link, entries);
   }
