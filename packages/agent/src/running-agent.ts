@@ -17,7 +17,6 @@ import { reportStates } from "./api/events/state-reporter.ts";
 import { recordHistory } from "./api/history/recorder.ts";
 import { Problem } from "./api/http/problem.ts";
 import { type ApiServer, startApiServer } from "./api/http/server.ts";
-import { StaticFiles } from "./api/http/static-files.ts";
 import { notifierSource } from "./api/monitoring/notifications.ts";
 import { rememberResolver } from "./api/monitoring/resolver.ts";
 import { createApi } from "./api/pipeline/app.ts";
@@ -52,6 +51,7 @@ import { Tickets } from "./state/tickets.ts";
 import { createJournalingStore } from "./store/idempotency-journal.ts";
 import type { LocalMetadata } from "./store/store.ts";
 import { parseHostPort, resolvePermitted } from "./transport/address.ts";
+import { StaticFiles } from "./transport/static-files.ts";
 import { WebSocketTransport } from "./transport/websocket-transport.ts";
 
 export interface Dependencies {

@@ -1,7 +1,19 @@
 import { accessSync, constants, readFileSync, writeFileSync } from "node:fs";
 import * as z from "zod";
-import type { DesiredSysctl } from "../planning/desired.ts";
 import { HERE, type Within } from "./namespace.ts";
+
+export interface DesiredSysctl {
+  /** Below /proc/sys, with slashes. */
+  readonly path: string;
+  readonly value: string;
+  /**
+   * Whether the setting must be restored later. The settings of Arctic's own interfaces disappear with the interfaces.
+   */
+  readonly isForeign: boolean;
+  /** A setting whose writing overwrites this setting, as `all/forwarding` overwrites an interface's `forwarding`. */
+  readonly overwrittenBy?: string;
+  readonly owner: string;
+}
 
 /** Kernel settings by their path below /proc/sys. */
 export interface Sysctls {

@@ -2,6 +2,7 @@ import type { FaultCode } from "@arctic/core/faults";
 import type { SiteReport } from "../contract/gateway-report.ts";
 import type { Finding } from "../contract/inspection.ts";
 import type { RouteTable } from "../contract/route-table.ts";
+import type { DesiredSysctl } from "../linux/sysctl.ts";
 import type { NumberedService } from "./host-info.ts";
 import type { PlainNetworks } from "./plain/plain-networks.ts";
 import type { Ruleset } from "./ruleset.ts";
@@ -173,19 +174,6 @@ export interface DesiredRule {
   readonly protocol?: "tcp" | "udp" | "icmp" | undefined;
   /** Matches the packets of all VRFs (`l3mdev`). On some kernels, `oif` does not match a VRF's name. */
   readonly isInVrf?: boolean | undefined;
-  readonly owner: string;
-}
-
-export interface DesiredSysctl {
-  /** Below /proc/sys, with slashes. */
-  readonly path: string;
-  readonly value: string;
-  /**
-   * Whether the setting must be restored later. The settings of Arctic's own interfaces disappear with the interfaces.
-   */
-  readonly isForeign: boolean;
-  /** A setting whose writing overwrites this setting, as `all/forwarding` overwrites an interface's `forwarding`. */
-  readonly overwrittenBy?: string;
   readonly owner: string;
 }
 

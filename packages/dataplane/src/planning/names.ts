@@ -1,5 +1,7 @@
 /** Names and numbers of the data plane's own objects in the kernel, and the paths of the sysctls that it uses. */
 
+import { PACKET_LOG_GROUPS } from "../linux/netlink/packet-log-groups.ts";
+
 /** The nftables table, of the family `inet`. */
 export const NFT_TABLE = "arctic";
 
@@ -75,9 +77,6 @@ export const vxlanName = (peerId: string): string => VXLAN_PREFIX + peerId.slice
  * name. The end of a service id is random.
  */
 export const serviceLinkName = (serviceId: string): string => SERVICE_LINK_PREFIX + serviceId.slice(-9);
-
-/** The range of NFLOG groups that Arctic may bind. Other programs also use such groups. */
-export const PACKET_LOG_GROUPS = { first: 9700, count: 100 } as const;
 
 /**
  * The addresses at which Pegasus accepts a connection whose exit has already connected. They belong to no interface,

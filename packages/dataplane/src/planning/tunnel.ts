@@ -3,6 +3,7 @@ import { OVERLAY_NETWORK, overlayAddress, overlayMac, pairVni, VXLAN_GATEWAY } f
 import { type Finding, stopping } from "../contract/inspection.ts";
 import type { NetworkPlan, PlanPeer } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
+import type { DesiredSysctl } from "../linux/sysctl.ts";
 import { packetPort } from "./allocation.ts";
 import type {
   DesiredAddress,
@@ -10,7 +11,6 @@ import type {
   DesiredNeighbour,
   DesiredRoute,
   DesiredRule,
-  DesiredSysctl,
   DesiredTunnel,
   DesiredTunnelPeer,
 } from "./desired.ts";

@@ -1,5 +1,6 @@
 import { macFrom } from "../addresses/overlay.ts";
-import type { DesiredNeighbour, DesiredObjects, DesiredRoute, DesiredSysctl, ServiceInterface } from "./desired.ts";
+import type { DesiredSysctl } from "../linux/sysctl.ts";
+import type { DesiredNeighbour, DesiredObjects, DesiredRoute, ServiceInterface } from "./desired.ts";
 import { disableIpv6Path, familiesOf, type HostInfo } from "./host-info.ts";
 import { MASQUERADE_MARK } from "./mark.ts";
 import { ALIAS_PREFIX, MASQUERADE_TABLE, RULE_PRIORITY, UDP_TIMEOUT } from "./names.ts";

@@ -8,8 +8,14 @@ import type { ReadTable } from "../linux/netlink/nft-table.ts";
 import type { TuneReceiving } from "../linux/netlink/receive-tuning.ts";
 import type { SetCounters } from "../linux/netlink/set-counters.ts";
 import type { Runner, RunResult } from "../linux/runner.ts";
-import { applySysctls, type SysctlFailure, type SysctlJournal, type Sysctls } from "../linux/sysctl.ts";
-import { type DesiredObjects, type DesiredSysctl, hasSameObjects } from "../planning/desired.ts";
+import {
+  applySysctls,
+  type DesiredSysctl,
+  type SysctlFailure,
+  type SysctlJournal,
+  type Sysctls,
+} from "../linux/sysctl.ts";
+import { type DesiredObjects, hasSameObjects } from "../planning/desired.ts";
 import { DEVICE_LINK, NFT_TABLE } from "../planning/names.ts";
 import { argumentsOf, type Change, type Changes, changesBetween, type LinkRemoval } from "./changes.ts";
 import { type ObservedKernel, observeKernel } from "./observed.ts";

@@ -1,6 +1,6 @@
 import { createSocket, type Socket } from "node:dgram";
-import type { ActivityMeter } from "../activity/activity-meter.ts";
 import { addressToBytes, parseSocketAddress } from "../addresses/cidr.ts";
+import type { PathProfile } from "../base/path-profiles.ts";
 import { PATH_PROFILES, profileOf } from "../base/path-profiles.ts";
 import { PATH_PROBES_TIMING } from "../base/timing/tempest.ts";
 import type { Within } from "../linux/namespace.ts";
@@ -13,6 +13,13 @@ import { MESSAGE_TYPE, offerMessage, parseMessage, SMALL_BYTES, smallMessage } f
 import { Offers } from "./probes/offers.ts";
 import { isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
+/** What the probes use of a path's model. */
+interface PathActivity {
+  readonly profile: PathProfile;
+  readonly tunnelBytesSent: number;
+  readonly budget: { readonly hasCheck: boolean; spendOnCheck(bytes: number): void };
+}
+
 /**
  * Sends probes through the tunnel to each peer, and echoes the peers' probes. A probe or an answer that arrives in
  * fragments counts as lost. The small probes also keep the offers for plain packets current.
@@ -22,7 +29,7 @@ export interface PathProbesOptions {
   /** Enters the namespace of the tunnel's interface. */
   readonly within: Within;
   /** Without it, no path has traffic. */
-  readonly activity?: Pick<ActivityMeter, "of">;
+  readonly activity?: { of(peerId: string): PathActivity | undefined };
   /** Returns the peer's UDP endpoint, or undefined if it has none. */
   endpointOf(peerId: string): WireguardEndpoint | undefined;
   /** Called when a peer asks this host to check its side of the path. */

@@ -22,8 +22,8 @@ import {
   written,
 } from "@arctic/planner";
 import { deviceServiceOf } from "../../network/device-files.ts";
-import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { membersOf } from "../../peer/policy/empty-draft.ts";
 import { clientNames } from "../access/client-names.ts";
 import { needsWrite } from "../access/enact.ts";
 import { Problem } from "../http/problem.ts";
@@ -140,18 +140,6 @@ export function gatewayFault(peer: LocalPeer, id: PeerId): Fault | undefined {
     return fault("device_without_gateway", { cause: "not_a_member", gateway: id });
   if (deviceServiceOf(body) !== undefined) return undefined;
   return fault("device_without_gateway", { cause: "serves_no_devices", gateway: body.name });
-}
-
-/** Returns the peer's present state, as a draft without edits. */
-export function emptyDraft(peer: LocalPeer): Draft {
-  const reportedLans = membersOf(peer)
-    .flatMap((id) => gatewayReportOf(peer, id)?.lans ?? [])
-    .flatMap((text) => parseCidr(text) ?? []);
-  return { present: peer.policy, networks: [], devices: [], rules: [], servers: [], domains: [], reportedLans };
-}
-
-function membersOf(peer: LocalPeer): PeerId[] {
-  return [peer.identity.peerId, ...peer.otherMembers().map(({ peerId }) => peerId)].sort();
 }
 
 /** Returns a function that chooses the address of a new device. It throws Problem if the range is full. */

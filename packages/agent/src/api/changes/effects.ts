@@ -18,15 +18,15 @@ import {
   stateOf,
   stepsOfChanges,
 } from "@arctic/planner";
-import { refusalsOfOldGateways } from "../../compat/api/old-peers.ts";
+import { refusalsOfOldGateways } from "../../compat/peers/old-peers.ts";
 import { freshFilesOf } from "../../devices/fresh-file.ts";
 import { memoized } from "../../devices/memoized.ts";
 import { outdatedReasons } from "../../devices/outdated.ts";
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import { listsOf } from "../../network/policy-cache.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { emptyDraft } from "./devices.ts";
-import { fileSourceOf } from "./file-source.ts";
+import { emptyDraft } from "../../peer/policy/empty-draft.ts";
+import { fileSourceOf } from "../../peer/policy/file-source.ts";
 import type { Planned } from "./planned.ts";
 
 export function stateOfPolicy(policy: Policy): State {

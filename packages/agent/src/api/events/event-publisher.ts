@@ -2,9 +2,10 @@ import type { ClusterEvent } from "@arctic/client/schema";
 import { isTombstone, type Millis, type PeerId, rfc3339FromMs, type ServiceId } from "@arctic/core";
 import { isReport } from "../../peer/gateway-record.ts";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
+import { liveServices } from "../../peer/policy/live-services.ts";
 import { isDown, STATE_REPORT } from "../../peer/state-report.ts";
 import { stateOfPeer } from "../resources/peer-state.ts";
-import { liveServices, serviceStates } from "../resources/service-records.ts";
+import { serviceStates } from "../resources/service-records.ts";
 
 type Subscriber = (event: ClusterEvent) => void;
 

@@ -7,9 +7,10 @@ import { APPROVALS_REQUIRED, type Policy } from "@arctic/core/access";
 import { knownDevicesOf, RESOURCE_TYPES, subjectsIn } from "@arctic/planner";
 import { listsOf } from "../../network/policy-cache.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { liveServices } from "../../peer/policy/live-services.ts";
 import { credentialsOf } from "../access/client-names.ts";
 import { servesDashboard } from "../resources/peer-state.ts";
-import { bodyOf, liveService, liveServices } from "../resources/service-records.ts";
+import { bodyOf, liveService } from "../resources/service-records.ts";
 import { signInSubjects } from "./people.ts";
 
 export interface Subject {

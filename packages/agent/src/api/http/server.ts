@@ -12,8 +12,8 @@ import type { TlsIdentity } from "@arctic/dataplane";
 import { loadSegmentSize } from "@arctic/dataplane/internal";
 import type { Clock } from "../../host/clock.ts";
 import { isLoopback, plainAddress } from "../../transport/address.ts";
+import { type CountedConnection, connectionToEvict, sourceOf } from "../../transport/connection-limit.ts";
 import { firstRecordBytes, offeredProtocols } from "./client-hello.ts";
-import { type CountedConnection, connectionToEvict, sourceOf } from "./connection-limit.ts";
 
 export interface ServerOptions {
   readonly clock: Clock;

@@ -1,13 +1,14 @@
 import type { Policy } from "@arctic/core/access";
 import type { ClusterView } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { liveServices } from "../../peer/policy/live-services.ts";
 import { accessStatusOf } from "../policy/approvals.ts";
 import { deviceFrom } from "../policy/devices.ts";
 import { domainFrom, serverFrom } from "../policy/names.ts";
 import { networkFrom, ruleFrom, sceneOf } from "../policy/networks.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { allPeers } from "../resources/peers.ts";
-import { liveServices, serviceStates } from "../resources/service-records.ts";
+import { serviceStates } from "../resources/service-records.ts";
 import { serviceFrom } from "../resources/services.ts";
 
 /**

@@ -2,10 +2,11 @@
 import { Access, type Policy } from "@arctic/core/access";
 import type { ClusterView } from "@arctic/planner";
 import { accessMatrixOf, overviewOf, placeholdersFor } from "@arctic/planner";
+import { liveServices } from "../../peer/policy/live-services.ts";
 import { connectionChecker } from "../policy/check.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { hasScope, linksOf } from "../resources/report.ts";
-import { liveServices, serviceStates } from "../resources/service-records.ts";
+import { serviceStates } from "../resources/service-records.ts";
 import { serviceFrom } from "../resources/services.ts";
 import { clusterViewOf } from "./cluster-view.ts";
 

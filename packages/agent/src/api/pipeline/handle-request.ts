@@ -20,7 +20,7 @@ import { resolverHandlers } from "../monitoring/resolver.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
 import { conflictHandlers } from "../policy/conflicts.ts";
-import { deviceDefaultsHandlers } from "../policy/device-files.ts";
+import { deviceDefaultsHandlers } from "../policy/device-defaults.ts";
 import { deviceStateHandlers } from "../policy/devices/device-states.ts";
 import { importedServerHandlers } from "../policy/devices/imported-server.ts";
 import { deviceHandlers } from "../policy/devices.ts";

@@ -1,30 +1,12 @@
-/**
- * Answers `access check`. It computes the plan at each end of a connection, and applies the data plane's `decide` to
- * each plan.
- */
+/** Answers `access check`. */
+
 import type { AccessVerdict, DeviceEnds } from "@arctic/client/schema";
-import { type PeerId, parseAddress } from "@arctic/core";
-import {
-  Access,
-  capabilitiesOf,
-  type Followed,
-  followConnection,
-  type Hop,
-  hasPorts,
-  parsePorts,
-  type Traffic,
-} from "@arctic/core/access";
-import { formatAddress, type IpAddress } from "@arctic/core/cidr";
-import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
-import { forwardingRules } from "@arctic/planner";
-import { policySeenBy } from "../../compat/api/old-peers.ts";
-import { gatewaysIn, type PlanSource, planFromRegistry } from "../../network/plan-from-registry.ts";
-import { gatewayReportOf } from "../../peer/gateway-record.ts";
+import { parseAddress } from "@arctic/core";
+import { Access, type Followed, followConnection, hasPorts, parsePorts, type Traffic } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { isDown } from "../../peer/state-report.ts";
+import { topologyOf } from "../../peer/policy/topology.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
-import { liveServices } from "../resources/service-records.ts";
 import { isAbsent, isLapsed, isLockedOut, statesAtEnds } from "./devices/device-ends.ts";
 import {
   familiesDiffer,
@@ -173,37 +155,10 @@ function withDevices(verdict: Followed, devices: DeviceEnds | undefined): Access
   return { ...verdict, devices, is_allowed: false, rules: [], services: [], reason };
 }
 
-export function checkTraffic(peer: LocalPeer, traffic: Traffic): Followed {
-  return followConnection(traffic, topologyOf(peer));
-}
-
 /** Returns a function that decides many connections, and computes the plan of each gateway only once. */
 export function connectionChecker(peer: LocalPeer): (query: Call<"checkAccess">["query"]) => Followed {
   const topology = topologyOf(peer);
   return (query) => followConnection(trafficFrom(query), topology);
-}
-
-/** @param samples a suggested rule names the hosts that these stand for */
-function topologyOf(peer: LocalPeer, samples: readonly SampleEnd[] = []): Parameters<typeof followConnection>[1] {
-  const selectorBySample = new Map(samples.map(({ address, selector }) => [address, selector]));
-  const nameOf = (address: IpAddress) => nameAt(peer, address) ?? selectorBySample.get(formatAddress(address));
-  const hopById = new Map<PeerId, Hop>();
-  const down = peer.otherMembers().filter(isDown);
-  const { access, domains } = peer.policy;
-  const gateways = gatewaysIn(peer.planSource());
-  let forwarding: Access | undefined;
-  return {
-    access,
-    gateways,
-    domainsAllowing: (traffic) => {
-      if (domains.length === 0) return [];
-      forwarding ??= new Access(access.networks, forwardingRules(access, domains, gateways));
-      return forwarding.check(traffic).rules;
-    },
-    serviceSources: liveServices(peer).map(({ owner }) => owner as PeerId),
-    hopAt: (id) => hopById.get(id) ?? (hopById.set(id, hopAt(peer, id, nameOf)).get(id) as Hop),
-    isDown: (id) => down.some(({ peerId }) => peerId === id),
-  };
 }
 
 function trafficFrom(query: Call<"checkAccess">["query"]): Traffic {
@@ -215,49 +170,4 @@ function trafficFrom(query: Call<"checkAccess">["query"]): Traffic {
   if (range === undefined || (hasPorts(range.protocol) && range.first !== range.last))
     throw new Problem("INVALID_REQUEST", `${query.port} is more than one port: specify one, such as tcp/443`);
   return { source, destination, protocol: range.protocol, port: range.first };
-}
-
-/** Returns the name that a rule can use for exactly this address. */
-function nameAt({ policy }: LocalPeer, address: IpAddress): string | undefined {
-  const text = formatAddress(address);
-  const device = policy.allDevices.find((one) => one.address === text);
-  return (device ?? policy.access.servers.find(({ addresses }) => addresses.join() === text))?.name;
-}
-
-/** Models how a peer decides, from its plan, which is computed from the records, and from its report. */
-function hopAt(peer: LocalPeer, id: PeerId, nameOf: (address: IpAddress) => string | undefined): Hop {
-  const own = peer.planSource();
-  const report = gatewayReportOf(peer, id);
-  const self = { standing: peer.node.cluster.standing, provenAddresses: [] };
-  const peerView: PlanSource["peerView"] = (one) => (one === own.self ? self : own.peerView(one));
-  const { links, needsProxy } = gatewaysIn(own)(id);
-  // A gateway that needs the proxy reads no reports, so it does not know the addresses of other gateways.
-  const reportOf = needsProxy ? () => ({ links: [], faults: [] }) : own.reportOf;
-  const isMember = peerView(id)?.standing === "member";
-  const policy = policySeenBy(peer, capabilitiesOf(peer.bodyOf(id)));
-  const plan = planFromRegistry({
-    ...own,
-    self: id,
-    resolver: id === own.self ? own.resolver : undefined,
-    policy,
-    peerView,
-    reportOf,
-    isMember,
-    members: [],
-    resolved: () => [],
-  });
-  // Without a report, the peer counts as connected to its networks.
-  const addresses = [...(links[0]?.addresses ?? []), ...(plan.access?.networks ?? []).map(({ cidr }) => cidr)];
-  const host = hostFactsOf(report ?? { links: [{ name: "", is_uplink: false, addresses }] });
-  const table = routeTableOf(plan);
-  return {
-    decide: (traffic, serviceId) => {
-      const deviceNames = { from: nameOf(traffic.source), to: nameOf(traffic.destination) };
-      const flow = { ...traffic, deviceNames };
-      return decide(table, serviceId ? { ...flow, from: { serviceId } } : flow, host);
-    },
-    atItsSite: (address) => atThisSite(table, address),
-    isHostAddress: host.isHostAddress,
-    isFullyKnown: report ? !report.is_partial : !plan.access && !plan.services.some(({ role }) => role === "exit"),
-  };
 }

@@ -12,9 +12,11 @@ import { fault, faultText } from "@arctic/core/faults";
 import type { DeviceReport } from "@arctic/dataplane";
 import { deviceRangeOf, enrolledDeviceNamed, withDetail } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { deviceFilesOf } from "../../peer/policy/device-files.ts";
+import { emptyDraft } from "../../peer/policy/empty-draft.ts";
 import { clientNames } from "../access/client-names.ts";
 import { enact, enactAll, knowledgeFor } from "../access/enact.ts";
-import { emptyDraft, gatewayFault, refuseIfEnrolled, revocationToLift } from "../changes/devices.ts";
+import { gatewayFault, refuseIfEnrolled, revocationToLift } from "../changes/devices.ts";
 import { etagFor, existing } from "../changes/items.ts";
 import { announcementsFor } from "../changes/plan.ts";
 import { enactChange } from "../changes/single.ts";
@@ -24,7 +26,6 @@ import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { gatewaysWithoutKey } from "../resources/failover-state.ts";
 import { askDataplane } from "../resources/report.ts";
-import { deviceFilesOf } from "./device-files.ts";
 import { listedDevices, ownerFrom } from "./devices/device-states.ts";
 
 export const deviceHandlers: Pick<

@@ -15,8 +15,9 @@ import { type NameRecord, nameRecordsOf, needsResolvers } from "../../names/plan
 import { gatewaysIn } from "../../network/plan-from-registry.ts";
 import { type HostClass, hostClassesOf } from "../../overview/host-classes.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { liveServices } from "../../peer/policy/live-services.ts";
 import { Problem } from "../http/problem.ts";
-import { bodyOf, liveServices } from "../resources/service-records.ts";
+import { bodyOf } from "../resources/service-records.ts";
 import { type End, endAt } from "./devices/device-ends.ts";
 
 export interface NamedEnds {

@@ -7,7 +7,7 @@ import { faultText } from "@arctic/core/faults";
 import { personSelector } from "@arctic/core/internal";
 import { gatewayIdsOf, knownDevicesOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { DelegatedControl } from "../../sign-in/control.ts";
+import type { DelegatedControl } from "../../peer/sign-in-control.ts";
 import { clientNames } from "../access/client-names.ts";
 import { announcementsFor } from "../changes/plan.ts";
 import { etagOfDelegation, termsOf } from "../changes/sign-in.ts";

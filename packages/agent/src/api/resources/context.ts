@@ -19,17 +19,17 @@ import type { LoopWatch } from "../../metrics/loop-delay.ts";
 import type { Meters } from "../../metrics/meters.ts";
 import type { Notifier } from "../../notifications/notifier.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { SignInControl } from "../../sign-in/control.ts";
+import type { SignInControl } from "../../peer/sign-in-control.ts";
 import type { Tickets } from "../../state/tickets.ts";
 import type { JournalingStore } from "../../store/idempotency-journal.ts";
 import type { StoredOutcome } from "../../store/store.ts";
+import type { StaticFiles } from "../../transport/static-files.ts";
 import type { Traffic } from "../../transport/traffic.ts";
 import type { DashboardSessions } from "../access/dashboard-sessions.ts";
 import type { WantedDecision } from "../access/decision.ts";
 import type { Caller } from "../access/token.ts";
 import type { Conditions } from "../http/conditions.ts";
 import type { RequestOrigin } from "../http/message.ts";
-import type { StaticFiles } from "../http/static-files.ts";
 
 /** Everything that the API needs from the agent. */
 export interface ApiContext {

@@ -15,7 +15,7 @@ import {
 import { capabilitiesOf } from "@arctic/core/access";
 import { entryOf, reasonForReplacing } from "@arctic/planner";
 import { nameAddedPeer, oldDeletedPeerFields } from "../../compat/api/deprecated-fields.ts";
-import { ownProblems } from "../../compat/api/old-peers.ts";
+import { ownProblems } from "../../compat/peers/old-peers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import type { FoundPeer } from "../../peer/pending.ts";

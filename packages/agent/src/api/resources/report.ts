@@ -6,13 +6,14 @@ import { AGENT_VERSION } from "../../host/version.ts";
 import { interfaceNetworks } from "../../network/own-addresses.ts";
 import { networkEntries } from "../../network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { liveServices } from "../../peer/policy/live-services.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { Problem } from "../http/problem.ts";
 import { ownFaults } from "../problems/own-faults.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 import { checksOf } from "./health.ts";
 import { stateOfPeer } from "./peer-state.ts";
-import { bodyOf, liveServices, liveState } from "./service-records.ts";
+import { bodyOf, liveState } from "./service-records.ts";
 
 export const reportHandlers: Pick<Handlers, "getReport"> = {
   getReport: async (call) => {

@@ -10,37 +10,17 @@ import {
 } from "@arctic/core";
 import { faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { isHeld, liveServices, type ServiceRecord } from "../../peer/policy/live-services.ts";
 import { presenceOf } from "../../peer/presence.ts";
 import { type End, isDown, STATE_REPORT, type StateReport, stateIn, stateOfEnds } from "../../peer/state-report.ts";
 import { etagOf } from "../http/conditions.ts";
 import { Problem } from "../http/problem.ts";
-
-/** A service's record. Its owner is the source peer. */
-export type ServiceRecord = LiveRecord & { readonly owner: PeerId };
-
-/** Returns the members' services, except those that an operator has ended. */
-export function liveServices(peer: LocalPeer): ServiceRecord[] {
-  const { policy } = peer;
-  return heldServices(peer).filter(({ id }) => policy.approvalOf(id) !== "ended");
-}
-
-/**
- * Returns the members' services, including ended services that their source has not deleted yet. Records of non-members
- * are ignored.
- */
-export function heldServices(peer: LocalPeer): ServiceRecord[] {
-  return peer.node.registry.live("service").filter((record) => isHeld(peer, record));
-}
 
 /** Looks up a single service of {@link liveServices} without scanning the others. */
 export function liveService(peer: LocalPeer, owner: OwnerId, id: string): ServiceRecord | undefined {
   const record = peer.node.registry.get("service", owner, id);
   if (record === undefined || isTombstone(record) || !isHeld(peer, record)) return undefined;
   return peer.policy.approvalOf(id) === "ended" ? undefined : record;
-}
-
-function isHeld(peer: LocalPeer, record: LiveRecord): record is ServiceRecord {
-  return record.owner === peer.identity.peerId || peer.node.peers.isMember(record.owner);
 }
 
 /**

@@ -4,20 +4,13 @@ import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, ty
 import { isApproved } from "../../network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
+import { heldServices, liveServices, type ServiceRecord } from "../../peer/policy/live-services.ts";
 import { enact } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
-import {
-  bodyOf,
-  heldServices,
-  liveServices,
-  type ServiceRecord,
-  serviceEtag,
-  serviceRecord,
-  serviceStates,
-} from "./service-records.ts";
+import { bodyOf, serviceEtag, serviceRecord, serviceStates } from "./service-records.ts";
 
 export const serviceHandlers: Pick<
   Handlers,

@@ -3,9 +3,9 @@
 import type { SignInCheck, SignInTest } from "@arctic/client/schema";
 import type { Delegation } from "@arctic/core/access";
 import { messageOf } from "@arctic/dataplane";
-import { fileSourceOf } from "../../api/changes/file-source.ts";
 import { endpointOf, hostOf, isPrivateHost } from "../../devices/fresh-file.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { fileSourceOf } from "../../peer/policy/file-source.ts";
 import type { Identity } from "../provider/claims.ts";
 import { ProviderFailure } from "../provider/failure.ts";
 import type { SignedIn } from "../provider/openid.ts";

@@ -2,9 +2,9 @@
 import { existsSync } from "node:fs";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import type { Log } from "../../host/log.ts";
+import type { ProviderClient } from "../../peer/sign-in-control.ts";
 import { openExpendableDatabase } from "../../state/expendable-database.ts";
 import type { Migration } from "../../store/migrations.ts";
-import type { ProviderClient } from "../control.ts";
 import type { Renewal } from "./leases.ts";
 
 const MIGRATIONS: readonly Migration[] = [

@@ -1,7 +1,7 @@
 import type { Delegation } from "@arctic/core/access";
 import type { Clock } from "../../host/clock.ts";
 import { messageOf } from "../../host/log.ts";
-import type { IssuerCheck, ProviderClient } from "../control.ts";
+import type { IssuerCheck, ProviderClient } from "../../peer/sign-in-control.ts";
 import type { Identity } from "./claims.ts";
 import { ProviderFailure } from "./failure.ts";
 import { type Attempt, discover, OpenIdClient, type SignedIn } from "./openid.ts";

@@ -3,7 +3,13 @@ import { type Fault, fault } from "@arctic/core/faults";
 import { DELEGATION } from "@arctic/core/internal";
 import { messageOf } from "../../host/log.ts";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
-import type { DelegatedControl, IssuerCheck, ProviderClient, SignInControl, SignInState } from "../control.ts";
+import type {
+  DelegatedControl,
+  IssuerCheck,
+  ProviderClient,
+  SignInControl,
+  SignInState,
+} from "../../peer/sign-in-control.ts";
 import { withdrawEverybody } from "../people/directory.ts";
 import { SecretStore } from "../people/secret-store.ts";
 import { checkIssuer } from "../provider/provider.ts";

@@ -1,4 +1,4 @@
-import type { DesiredSysctl } from "../../planning/desired.ts";
+import type { DesiredSysctl } from "../../linux/sysctl.ts";
 import type { HostInfo } from "../../planning/host-info.ts";
 import { type HostLink, isForeignLink, mayBringTraffic } from "../../planning/host-links.ts";
 

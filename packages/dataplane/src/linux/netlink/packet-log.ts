@@ -1,5 +1,4 @@
 import koffi from "koffi";
-import { PACKET_LOG_GROUPS } from "../../planning/names.ts";
 import { lastError, libc, SOL_SOCKET } from "../libc.ts";
 import {
   attribute,
@@ -12,6 +11,7 @@ import {
   sendRequest,
   valueAt,
 } from "./netlink.ts";
+import { PACKET_LOG_GROUPS } from "./packet-log-groups.ts";
 
 /**
  * Receives packets that nftables logs to a group (NFLOG): SYNs before the kernel answers them, denied packets, and packets to

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import type { DesiredSysctl } from "../../../src/linux/sysctl.ts";
 import { applySysctls, commandFor, type SysctlJournal } from "../../../src/linux/sysctl.ts";
-import type { DesiredSysctl } from "../../../src/planning/desired.ts";
 import { readBaseSysctls } from "../../../src/reconcile/host-reading.ts";
 import { memorySysctls } from "../../support/memory-sysctls.ts";
 import { link } from "../support/example.ts";

@@ -1,5 +1,5 @@
-/** The WireGuard files of devices: their content, their state, and the cluster's defaults for them. */
-import type { DeviceDefaults, DeviceTunnel, FileStatus } from "@arctic/client/schema";
+/** The WireGuard files of devices: their content and their state. */
+import type { DeviceTunnel, FileStatus } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import { type Device, deviceIpv6Address, endOfDevice, type Traffic } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
@@ -7,24 +7,9 @@ import { type FileSource, type FreshFile, freshFilesOf } from "../../devices/fre
 import { memoized } from "../../devices/memoized.ts";
 import { outdatedReasons, revisionOf } from "../../devices/outdated.ts";
 import { fileWarnings } from "../../devices/warnings.ts";
-import type { LocalPeer } from "../../peer/local-peer.ts";
-import { fileSourceOf } from "../changes/file-source.ts";
-import { etagOfDefaults } from "../changes/items.ts";
-import { enactChange } from "../changes/single.ts";
-import { type Handlers, reply } from "../resources/context.ts";
-import { checkTraffic } from "./check.ts";
-
-export const deviceDefaultsHandlers: Pick<Handlers, "getDeviceDefaults" | "putDeviceDefaults"> = {
-  getDeviceDefaults: (call) => reply(defaultsOf(call.peer())),
-  putDeviceDefaults: (call) => {
-    enactChange(call, { type: "device_defaults", value: call.body });
-    return reply(defaultsOf(call.peer()));
-  },
-};
-
-function defaultsOf({ policy }: LocalPeer): DeviceDefaults {
-  return { ...policy.deviceDefaults, etag: etagOfDefaults(policy) } as DeviceDefaults;
-}
+import type { LocalPeer } from "../local-peer.ts";
+import { fileSourceOf } from "./file-source.ts";
+import { checkTraffic } from "./topology.ts";
 
 /** Computes files for one request. Both methods return `undefined` if the device's gateway serves no devices. */
 export interface DeviceFiles {

@@ -8,9 +8,9 @@ import { memoized } from "../../devices/memoized.ts";
 import { announcedKeysOf } from "../../failover/gateway-keys.ts";
 import { hasNames, hasResolverInFile } from "../../names/plan-resolver.ts";
 import { deviceServiceOf } from "../../network/device-files.ts";
-import { gatewayReportOf } from "../../peer/gateway-record.ts";
-import type { LocalPeer } from "../../peer/local-peer.ts";
 import { parseHostPort } from "../../transport/address.ts";
+import { gatewayReportOf } from "../gateway-record.ts";
+import type { LocalPeer } from "../local-peer.ts";
 
 interface PolicyView {
   readonly access: Access;
