@@ -103,7 +103,7 @@ module.exports = {
       comment: "The agent knows the plan and the control client, which the data plane's index exports.",
       severity: "error",
       from: { path: "^packages/agent/src" },
-      to: { path: "^packages/(cli/|dataplane/src/(?!index|internal|addresses/forbidden))" },
+      to: { path: "^packages/(cli/|dataplane/src/(?!index|internal|base/addresses/forbidden))" },
     },
     {
       name: "no-package-reaches-into-anothers-src",
@@ -111,7 +111,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|(api/client/)?internal(-fleet)?\\.ts|addresses/forbidden-addresses\\.ts|platforms/|base/pacing\\.ts|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|(api/client/)?internal(-fleet)?\\.ts|base/addresses/forbidden-addresses\\.ts|platforms/|base/pacing\\.ts|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },
@@ -121,7 +121,7 @@ module.exports = {
       severity: "error",
       from: {
         path: "^packages/[^/]+/src",
-        pathNot: "^packages/dataplane/src/linux/runner\\.ts$",
+        pathNot: "^packages/dataplane/src/base/linux/runner\\.ts$",
       },
       // A type says what a child process is; only a value can start one.
       to: { path: "^(node:)?child_process$", dependencyTypesNot: ["type-only"] },

@@ -6,7 +6,7 @@ import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 import { ApiError, type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
-import { enterNamespace, openOwnNamespace } from "../../packages/dataplane/src/linux/namespace.ts";
+import { enterNamespace, openOwnNamespace } from "../../packages/dataplane/src/base/linux/namespace.ts";
 import { MAIN, programEnvironment } from "../agent/program.ts";
 import { namespaceNamed, pidsOf } from "../dataplane/load.ts";
 import { makeMemoryGroup } from "../dataplane/memory-group.ts";

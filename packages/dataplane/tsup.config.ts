@@ -23,7 +23,7 @@ export default defineConfig(() => {
       entry: {
         index: "src/index.ts",
         internal: "src/internal.ts",
-        "internal-addresses": "src/addresses/forbidden-addresses.ts",
+        "internal-addresses": "src/base/addresses/forbidden-addresses.ts",
       },
       dts: true,
     },

@@ -21,13 +21,13 @@ import { restore } from "../../packages/agent/src/state/restore.ts";
 import { MIGRATIONS } from "../../packages/agent/src/store/migrations.ts";
 import { loginTicketFrom, sharedTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
 import { clientSecretOf, proofOf } from "../../packages/client/src/portable/ticket.ts";
-import { KnownRates } from "../../packages/dataplane/src/activity/known-rates.ts";
-import { createLog } from "../../packages/dataplane/src/linux/log.ts";
-import { openStateDir } from "../../packages/dataplane/src/linux/state-dir.ts";
-import { readPlan } from "../../packages/dataplane/src/reconcile/state-files.ts";
+import { KnownRates } from "../../packages/dataplane/src/paths/activity/known-rates.ts";
+import { createLog } from "../../packages/dataplane/src/base/linux/log.ts";
+import { openStateDir } from "../../packages/dataplane/src/base/linux/state-dir.ts";
+import { readPlan } from "../../packages/dataplane/src/kernel/reconcile/state-files.ts";
 import { HandshakeLog } from "../../packages/dataplane/src/tempest/devices/handshake-log.ts";
 import { storedOffersSchema } from "../../packages/dataplane/src/tempest/probes/offers.ts";
-import { FlowFile } from "../../packages/dataplane/src/traffic/flow-file.ts";
+import { FlowFile } from "../../packages/dataplane/src/monitoring/traffic/flow-file.ts";
 import { openTeam } from "../../packages/team/src/index.ts";
 import { type Sample, unpack } from "./unpack.ts";
 

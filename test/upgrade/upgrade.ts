@@ -8,7 +8,7 @@ import { type Arctic, arcticOn, servicesAt } from "@arctic/testkit/cluster/opera
 import { ADDRESSES, GATEWAYS, type Gateway } from "@arctic/testkit/hosts/backbone.ts";
 import type { World } from "@arctic/testkit/hosts/world.ts";
 import { type Download, serveDownloads } from "@arctic/testkit/traffic/seeded-downloads.ts";
-import { STAGES } from "../../packages/dataplane/src/gateway/ruleset/stages.ts";
+import { STAGES } from "../../packages/dataplane/src/plan/gateway/ruleset/stages.ts";
 import type { Checks } from "./checks.ts";
 import { connectPhone, expectDeletionsBesideRelease, expectDeviceBesideRelease, expectPhoneWorking } from "./device.ts";
 import { expectFieldsBesideRelease } from "./fields.ts";

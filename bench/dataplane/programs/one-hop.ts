@@ -1,4 +1,4 @@
-import { parseAddress } from "../../../packages/dataplane/src/addresses/cidr.ts";
+import { parseAddress } from "../../../packages/dataplane/src/base/addresses/cidr.ts";
 import {
   acceptedEndpoints,
   bindTransparent,

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { createServer, connect as dial, type Socket } from "node:net";
 import { connect, createServer as createTlsServer } from "node:tls";
-import { parseAddress } from "../../../packages/dataplane/src/addresses/cidr.ts";
+import { parseAddress } from "../../../packages/dataplane/src/base/addresses/cidr.ts";
 import { listenTransparent } from "../../../packages/dataplane/src/pegasus/link/socket.ts";
 import { prepareLanSocket } from "../../../packages/dataplane/src/pegasus/splice/lan-socket.ts";
 

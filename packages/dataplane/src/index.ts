@@ -1,12 +1,25 @@
-export type { ActivityReport } from "./activity/contract.ts";
-export { forbiddenKindOf } from "./addresses/forbidden-addresses.ts";
+export { forbiddenKindOf } from "./base/addresses/forbidden-addresses.ts";
+export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./base/linux/log.ts";
+export type { ActivityReport } from "./base/path-reports.ts";
 export type { ObservedChange } from "./compat/exports/watch.ts";
-export { CONNECT_OUTCOMES } from "./contract/connect-outcomes.ts";
-export { decide, type Flow, type Verdict } from "./contract/decide.ts";
-export { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "./contract/gateway-report.ts";
-export { type HostFacts, hostFactsOf } from "./contract/host-facts.ts";
-export type { HostFault, Inspection, Trace, TraceRequest } from "./contract/inspection.ts";
-export type { PathRepair } from "./contract/loss-repair.ts";
+export {
+  FLOW_SIDES,
+  type FlowGap,
+  type FlowQuery,
+  type FlowRecord,
+  type FlowSearch,
+  type FlowSide,
+  type TopReport,
+  type TopRequest,
+  type TrafficUsage,
+} from "./monitoring/traffic/contract.ts";
+export { createTlsIdentity, fingerprintOf, type TlsIdentity } from "./pegasus/link/certificate.ts";
+export { CONNECT_OUTCOMES } from "./plan/contract/connect-outcomes.ts";
+export { decide, type Flow, type Verdict } from "./plan/contract/decide.ts";
+export { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "./plan/contract/gateway-report.ts";
+export { type HostFacts, hostFactsOf } from "./plan/contract/host-facts.ts";
+export type { HostFault, Inspection, Trace, TraceRequest } from "./plan/contract/inspection.ts";
+export type { PathRepair } from "./plan/contract/loss-repair.ts";
 export {
   type DataplaneIdentity,
   type DeviceReport,
@@ -20,27 +33,15 @@ export {
   type PlanRoute,
   type PlanService,
   type ServiceObservation,
-} from "./contract/plan.ts";
-export { atOtherSites, atThisSite, type RouteTable, routeTableOf } from "./contract/route-table.ts";
-export { UPLINK_STATES, type UplinkObservation } from "./contract/uplinks.ts";
-export { connectDataplane } from "./control/connect.ts";
-export type { DataplaneClient } from "./control/control-client.ts";
-export { ControlError } from "./control/control-protocol.ts";
-export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./linux/log.ts";
-export { createTlsIdentity, fingerprintOf, type TlsIdentity } from "./pegasus/link/certificate.ts";
-export {
-  FLOW_SIDES,
-  type FlowGap,
-  type FlowQuery,
-  type FlowRecord,
-  type FlowSearch,
-  type FlowSide,
-  type TopReport,
-  type TopRequest,
-  type TrafficUsage,
-} from "./traffic/contract.ts";
+} from "./plan/contract/plan.ts";
+export { atOtherSites, atThisSite, type RouteTable, routeTableOf } from "./plan/contract/route-table.ts";
+export { UPLINK_STATES, type UplinkObservation } from "./plan/contract/uplinks.ts";
+export { connectDataplane } from "./program/control/connect.ts";
+export type { DataplaneClient } from "./program/control/control-client.ts";
+export { ControlError } from "./program/control/control-protocol.ts";
 
 /** Loads sd_notify(3) on demand, because it needs a native module. */
-export const loadSdNotify = (): Promise<typeof import("./linux/sd-notify.ts")> => import("./linux/sd-notify.ts");
-export type { Lookup, LookupRequest } from "./contract/dns/lookup.ts";
-export type { PlanResolver } from "./contract/dns/resolver.ts";
+export const loadSdNotify = (): Promise<typeof import("./base/linux/sd-notify.ts")> =>
+  import("./base/linux/sd-notify.ts");
+export type { Lookup, LookupRequest } from "./plan/contract/dns/lookup.ts";
+export type { PlanResolver } from "./plan/contract/dns/resolver.ts";

@@ -1,13 +1,13 @@
-import type { KnownRate, LinkTraffic } from "../activity/contract.ts";
-import type { Connects } from "../contract/connect-outcomes.ts";
-import type { ExcessClient } from "../contract/excess.ts";
-import type { ExitReport } from "../contract/exit-report.ts";
-import type { SiteReport } from "../contract/gateway-report.ts";
-import type { Leg } from "../contract/legs.ts";
-import type { LinkSample } from "../contract/loss-repair.ts";
-import type { ExitPolicy } from "../contract/plan.ts";
-import type { RouteTableInput } from "../contract/route-table.ts";
-import type { PacketLog } from "../linux/netlink/packet-log.ts";
+import type { PacketLog } from "../base/linux/netlink/packet-log.ts";
+import type { KnownRate, LinkTraffic } from "../base/path-reports.ts";
+import type { Connects } from "../plan/contract/connect-outcomes.ts";
+import type { ExcessClient } from "../plan/contract/excess.ts";
+import type { ExitReport } from "../plan/contract/exit-report.ts";
+import type { SiteReport } from "../plan/contract/gateway-report.ts";
+import type { Leg } from "../plan/contract/legs.ts";
+import type { LinkSample } from "../plan/contract/loss-repair.ts";
+import type { ExitPolicy } from "../plan/contract/plan.ts";
+import type { RouteTableInput } from "../plan/contract/route-table.ts";
 import type { OpenRequest, ResetCode } from "./frames/frame.ts";
 
 /**

@@ -5,11 +5,11 @@ import type { Socket } from "node:net";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
+import { HUNG, isStopped, watchForHang } from "../base/linux/hangs.ts";
+import { withoutSysAdmin } from "../base/linux/prerequisites.ts";
+import { type Runner, startProcess } from "../base/linux/runner.ts";
 import { DNSMASQ_GROUP_TIMING } from "../base/timing/resolver.ts";
-import { HUNG, isStopped, watchForHang } from "../linux/hangs.ts";
-import { withoutSysAdmin } from "../linux/prerequisites.ts";
-import { type Runner, startProcess } from "../linux/runner.ts";
-import { RESOLVER_UID } from "../planning/names.ts";
+import { RESOLVER_UID } from "../plan/desired/names.ts";
 import { type DnsmasqFiles, EARLIER_OPTIONS, RECENT_OPTIONS } from "./configuration.ts";
 
 const RUNTIME_FOLDER = "/run/arctic";

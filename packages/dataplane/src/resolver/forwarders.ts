@@ -1,12 +1,12 @@
 /** Probes the servers behind the resolver, so that it can leave out those that are dead or forward back to it. Pure. */
 
 import { type Fault, fault } from "@arctic/core/faults";
-import { formatAddress, isInCidr, parseAddress, parseCidr } from "../addresses/cidr.ts";
+import { formatAddress, isInCidr, parseAddress, parseCidr } from "../base/addresses/cidr.ts";
 import { profileOf } from "../base/path-profiles.ts";
-import type { PlanResolver } from "../contract/dns/resolver.ts";
-import type { HostFaultCode } from "../contract/inspection.ts";
-import { isMeteredPath, type NetworkPlan, type PlanPeer, type PlanRoute } from "../contract/plan.ts";
-import { atOtherSites, routeTableOf } from "../contract/route-table.ts";
+import type { PlanResolver } from "../plan/contract/dns/resolver.ts";
+import type { HostFaultCode } from "../plan/contract/inspection.ts";
+import { isMeteredPath, type NetworkPlan, type PlanPeer, type PlanRoute } from "../plan/contract/plan.ts";
+import { atOtherSites, routeTableOf } from "../plan/contract/route-table.ts";
 import type { Probe, ProbeOutcome } from "./canary-probes.ts";
 import { canaryIn } from "./configuration.ts";
 

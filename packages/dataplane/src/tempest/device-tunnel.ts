@@ -2,11 +2,11 @@ import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { deviceIpv6Address } from "@arctic/core/match";
 import * as z from "zod";
+import { messageOf } from "../base/linux/log.ts";
+import { readUdpListeners } from "../base/linux/reading/udp-listeners.ts";
+import type { StateDir } from "../base/linux/state-dir.ts";
 import { DEVICE_TUNNEL_TIMING } from "../base/timing/tempest.ts";
-import type { DeviceReport, PlanDevices } from "../contract/plan.ts";
-import { messageOf } from "../linux/log.ts";
-import { readUdpListeners } from "../linux/reading/udp-listeners.ts";
-import type { StateDir } from "../linux/state-dir.ts";
+import type { DeviceReport, PlanDevices } from "../plan/contract/plan.ts";
 import { HandshakeLog } from "./devices/handshake-log.ts";
 import type { Wireguard, WireguardPeerStatus } from "./wireguard.ts";
 

@@ -1,6 +1,6 @@
 import { type PathProfile, profileOf } from "../base/path-profiles.ts";
 import { ENDPOINT_SEARCH_TIMING, HANDSHAKE_FRESH_MS } from "../base/timing/tempest.ts";
-import type { DesiredTunnelPeer } from "../planning/desired.ts";
+import type { DesiredTunnelPeer } from "../plan/desired/desired.ts";
 import { endpointText, isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
 /**

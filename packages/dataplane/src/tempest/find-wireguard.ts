@@ -1,5 +1,5 @@
 import type { MissingWireguard } from "@arctic/core/faults";
-import { type Runner, runOrThrow } from "../linux/runner.ts";
+import { type Runner, runOrThrow } from "../base/linux/runner.ts";
 import { kernelWireguard } from "./kernel-wireguard.ts";
 import { type UserspaceOptions, UserspaceWireguard } from "./userspace-wireguard.ts";
 import type { Wireguard } from "./wireguard.ts";

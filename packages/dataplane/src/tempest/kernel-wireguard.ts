@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import { HERE } from "../linux/namespace.ts";
-import { readWireguardDigest, readWireguardPeers } from "../linux/netlink/wireguard-peers.ts";
-import { runOrThrow } from "../linux/runner.ts";
-import { mayBeOurs } from "../planning/host-links.ts";
+import { HERE } from "../base/linux/namespace.ts";
+import { readWireguardDigest, readWireguardPeers } from "../base/linux/netlink/wireguard-peers.ts";
+import { runOrThrow } from "../base/linux/runner.ts";
+import { mayBeOurs } from "../plan/desired/host-links.ts";
 import { findLink, type Wireguard, type WireguardPlace } from "./wireguard.ts";
 import {
   type DevicePeer,

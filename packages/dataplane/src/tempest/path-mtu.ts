@@ -1,6 +1,6 @@
 import { PATH_PROFILES, type ProbePace } from "../base/path-profiles.ts";
 import { PATH_MTU_TIMING } from "../base/timing/tempest.ts";
-import { INNER_MTUS } from "../planning/tunnel.ts";
+import { INNER_MTUS } from "../plan/desired/tunnel.ts";
 
 /**
  * Discovers the path MTU of the tunnel to one peer, even if ICMP is filtered (RFC 8899). The peer echoes each probe. A

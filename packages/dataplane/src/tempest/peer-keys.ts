@@ -1,7 +1,7 @@
 import { backoffMs } from "@arctic/core/internal/pacing";
 import * as z from "zod";
 import { HANDSHAKE_FRESH_MS, PEER_KEYS_TIMING } from "../base/timing/tempest.ts";
-import type { DesiredTunnelPeer } from "../planning/desired.ts";
+import type { DesiredTunnelPeer } from "../plan/desired/desired.ts";
 import type { WireguardPeer, WireguardPeerStatus } from "./wireguard.ts";
 
 /**

@@ -1,11 +1,11 @@
 import { createSocket } from "node:dgram";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault } from "@arctic/core/faults";
+import { messageOf } from "../base/linux/log.ts";
+import type { StateDir } from "../base/linux/state-dir.ts";
 import { profileOf } from "../base/path-profiles.ts";
 import { METERED_KEEPALIVE_S, TUNNEL_CONTROLLER_TIMING } from "../base/timing/tempest.ts";
-import { messageOf } from "../linux/log.ts";
-import type { StateDir } from "../linux/state-dir.ts";
-import type { DesiredTunnel, DesiredTunnelPeer } from "../planning/desired.ts";
+import type { DesiredTunnel, DesiredTunnelPeer } from "../plan/desired/desired.ts";
 import { EndpointSearch } from "./endpoint-search.ts";
 import { PathProbes, type PathProbesOptions } from "./path-probes.ts";
 import { type LocatedPeer, type OwnKey, PeerKeys, peerKeysSchema } from "./peer-keys.ts";

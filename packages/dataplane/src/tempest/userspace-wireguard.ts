@@ -1,10 +1,10 @@
 import type { ChildProcess } from "node:child_process";
 import { readdir, readFile, readlink, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { HUNG, makesProgress, watchForHang } from "../base/linux/hangs.ts";
+import { confinement } from "../base/linux/prerequisites.ts";
+import { endProcess, runOrThrow, SYSTEM_PATH, startProcess } from "../base/linux/runner.ts";
 import { USERSPACE_WIREGUARD_TIMING } from "../base/timing/tempest.ts";
-import { HUNG, makesProgress, watchForHang } from "../linux/hangs.ts";
-import { confinement } from "../linux/prerequisites.ts";
-import { endProcess, runOrThrow, SYSTEM_PATH, startProcess } from "../linux/runner.ts";
 import { uapiDeviceFrom, uapiRequest, uapiSetRequest } from "./uapi.ts";
 import {
   findLink,

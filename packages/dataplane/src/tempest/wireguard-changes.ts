@@ -1,4 +1,4 @@
-import { formatCidr, networkOf } from "../addresses/cidr.ts";
+import { formatCidr, networkOf } from "../base/addresses/cidr.ts";
 import { KEEPALIVE_S } from "../base/timing/tempest.ts";
 import {
   clamped,

@@ -1,7 +1,7 @@
+import type { Within } from "../base/linux/namespace.ts";
+import { type Runner, runOrThrow } from "../base/linux/runner.ts";
 import { KEEPALIVE_S } from "../base/timing/tempest.ts";
-import type { Within } from "../linux/namespace.ts";
-import { type Runner, runOrThrow } from "../linux/runner.ts";
-import { type HostLink, linksFromIp } from "../planning/host-links.ts";
+import { type HostLink, linksFromIp } from "../plan/desired/host-links.ts";
 
 /** The address and UDP port of a WireGuard peer. */
 export interface WireguardEndpoint {

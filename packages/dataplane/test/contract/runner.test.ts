@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { createRunner, type Runner, runOrThrow } from "../../src/linux/runner.ts";
+import { createRunner, type Runner, runOrThrow } from "../../src/base/linux/runner.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
 
 const twins: [string, () => Runner][] = [

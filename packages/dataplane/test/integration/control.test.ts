@@ -15,7 +15,12 @@ import {
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { MAX_LINE_BYTES } from "../../src/base/line-reader.ts";
-import { type ControlHandler, type ControlServer, groupId, serveControl } from "../../src/control/control-server.ts";
+import {
+  type ControlHandler,
+  type ControlServer,
+  groupId,
+  serveControl,
+} from "../../src/program/control/control-server.ts";
 import { plan, routed } from "../unit/support/example.ts";
 
 const IDENTITY: DataplaneIdentity = {

@@ -2,8 +2,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { HUNG, isStopped, makesProgress, runsEventLoop, watchForHang } from "../../src/linux/hangs.ts";
-import { createRunner } from "../../src/linux/runner.ts";
+import { HUNG, isStopped, makesProgress, runsEventLoop, watchForHang } from "../../src/base/linux/hangs.ts";
+import { createRunner } from "../../src/base/linux/runner.ts";
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] }));
 afterEach(() => void vi.useRealTimers());

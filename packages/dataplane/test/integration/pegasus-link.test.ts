@@ -3,7 +3,7 @@ import net from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import tls from "node:tls";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { formatAddress } from "../../src/addresses/cidr.ts";
+import { formatAddress } from "../../src/base/addresses/cidr.ts";
 import { encodeSegmentHeader } from "../../src/pegasus/flows/channel.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import { encodeFin } from "../../src/pegasus/frames/frame.ts";

@@ -1,7 +1,7 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { afterEach, describe, expect, test, vi } from "vitest";
-import { parseAddress } from "../../src/addresses/cidr.ts";
+import { parseAddress } from "../../src/base/addresses/cidr.ts";
 import type { PegasusPeer, PegasusPlan, PegasusService } from "../../src/pegasus/contract.ts";
 import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";

@@ -5,9 +5,9 @@ import { connect as connectTls, createServer as createTlsServer, type TLSSocket 
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import koffi from "koffi";
 import { afterEach, expect, test } from "vitest";
-import { parseAddress } from "../../src/addresses/cidr.ts";
-import { innerSocket } from "../../src/linux/inner-sockets.ts";
-import { libc, SocketError } from "../../src/linux/libc.ts";
+import { parseAddress } from "../../src/base/addresses/cidr.ts";
+import { innerSocket } from "../../src/base/linux/inner-sockets.ts";
+import { libc, SocketError } from "../../src/base/linux/libc.ts";
 import { createTlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import { fdOf, type OnRead, readInto } from "../../src/pegasus/link/node-internals.ts";
 import {

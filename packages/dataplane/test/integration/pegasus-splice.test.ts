@@ -4,7 +4,7 @@ import { existsSync, readlinkSync } from "node:fs";
 import net from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { libc } from "../../src/linux/libc.ts";
+import { libc } from "../../src/base/linux/libc.ts";
 import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import { fdOf } from "../../src/pegasus/link/node-internals.ts";
 import { Limiter } from "../../src/pegasus/splice/limiter.ts";

@@ -1,10 +1,10 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/addresses/cidr.ts";
-import { slotNumber } from "../../src/addresses/client-hash.ts";
-import { type RoutedService, rankRoutes } from "../../src/contract/match.ts";
-import { allocate, NO_ALLOCATIONS } from "../../src/planning/allocation.ts";
-import { type MatchMaps, matchMaps } from "../../src/planning/matching.ts";
+import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/base/addresses/cidr.ts";
+import { slotNumber } from "../../src/base/addresses/client-hash.ts";
+import { type RoutedService, rankRoutes } from "../../src/plan/contract/match.ts";
+import { allocate, NO_ALLOCATIONS } from "../../src/plan/desired/allocation.ts";
+import { type MatchMaps, matchMaps } from "../../src/plan/desired/matching.ts";
 import { matchRoute } from "../support/routes.ts";
 import { plan, service } from "../unit/support/example.ts";
 

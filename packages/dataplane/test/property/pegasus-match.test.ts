@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/addresses/cidr.ts";
-import { type Packet, type RoutedService, rankRoutes } from "../../src/contract/match.ts";
-import type { PlanRoute } from "../../src/contract/plan.ts";
+import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/base/addresses/cidr.ts";
+import { type Packet, type RoutedService, rankRoutes } from "../../src/plan/contract/match.ts";
+import type { PlanRoute } from "../../src/plan/contract/plan.ts";
 import { matchRoute } from "../support/routes.ts";
 
 /** Only a few bits vary, so that many networks are nested or equal. */

@@ -1,4 +1,4 @@
-import type { Runner, RunResult } from "../../src/linux/runner.ts";
+import type { Runner, RunResult } from "../../src/base/linux/runner.ts";
 
 export interface Recorded {
   readonly argv: readonly string[];

@@ -1,4 +1,4 @@
-import type { Sysctls } from "../../src/linux/sysctl.ts";
+import type { Sysctls } from "../../src/base/linux/sysctl.ts";
 
 /** Sysctls that are stored in an object. A sysctl exists only if the object has its key. */
 export function memorySysctls(values: Record<string, string>): Sysctls & { readonly values: Record<string, string> } {

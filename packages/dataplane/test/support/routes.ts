@@ -1,4 +1,4 @@
-import { matcherOf, type Packet, type RoutedService, rankRoutes } from "../../src/contract/match.ts";
+import { matcherOf, type Packet, type RoutedService, rankRoutes } from "../../src/plan/contract/match.ts";
 
 export const createMatcher = <S extends RoutedService>(services: readonly S[]) => matcherOf(rankRoutes(services));
 

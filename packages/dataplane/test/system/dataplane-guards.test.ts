@@ -6,8 +6,8 @@ import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts
 import { onLan, PEER_A, PEER_B, routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { overlayAddress, overlayMac, pairVni } from "../../src/addresses/overlay.ts";
-import { vxlanName } from "../../src/planning/names.ts";
+import { overlayAddress, overlayMac, pairVni } from "../../src/base/addresses/overlay.ts";
+import { vxlanName } from "../../src/plan/desired/names.ts";
 
 const missing = await missingForWorld();
 

@@ -16,7 +16,7 @@ import {
 } from "@arctic/testkit/dataplanes/plans.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { vxlanName } from "../../src/planning/names.ts";
+import { vxlanName } from "../../src/plan/desired/names.ts";
 
 const missing = await missingForWorld();
 

@@ -6,8 +6,8 @@ import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { PEER_A, PEER_B, SERVICE_ROUTED, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { overlayMac } from "../../src/addresses/overlay.ts";
-import { vxlanName } from "../../src/planning/names.ts";
+import { overlayMac } from "../../src/base/addresses/overlay.ts";
+import { vxlanName } from "../../src/plan/desired/names.ts";
 import type { Forgery } from "./support/forger.ts";
 
 const missing = await missingForWorld();

@@ -4,7 +4,7 @@ import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { PEER_A, PEER_B, routed, SERVICE_ROUTED } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
-import { vxlanName } from "../../src/planning/names.ts";
+import { vxlanName } from "../../src/plan/desired/names.ts";
 
 /**
  * Tests that a limit reaches the kernel and is shared with the workers. `limiter.test.ts` and `limit-shares.test.ts`

@@ -4,7 +4,7 @@ import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { parseAddress } from "../../src/addresses/cidr.ts";
+import { parseAddress } from "../../src/base/addresses/cidr.ts";
 import { createMatcher } from "../support/routes.ts";
 
 /** Nested networks, and hosts both inside and outside them. */

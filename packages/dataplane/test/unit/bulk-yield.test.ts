@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { PathModel } from "../../src/activity/path-model.ts";
-import { BulkYield } from "../../src/qos/bulk-yield.ts";
+import { PathModel } from "../../src/paths/activity/path-model.ts";
+import { BulkYield } from "../../src/paths/qos/bulk-yield.ts";
 
 const download = { fingerprint: "hq", carriesSmallFlows: false, isBacklogged: true };
 const keystroke = { fingerprint: "hq", sent: 20, received: 0, isInteractive: true };

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { checkPlan } from "../../src/contract/check-plan.ts";
+import { checkPlan } from "../../src/plan/contract/check-plan.ts";
 import { onLan, PEER_A, plan, ROUTED, routed, service } from "./support/example.ts";
 
 const problemOf = (value: unknown): string | undefined => {

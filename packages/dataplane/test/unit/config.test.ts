@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { helpText, readConfig, SETTINGS } from "../../src/config.ts";
+import { helpText, readConfig, SETTINGS } from "../../src/program/config.ts";
 
 test("without flags or environment the defaults apply", () => {
   expect(readConfig([], {})).toMatchObject({

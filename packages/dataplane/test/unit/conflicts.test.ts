@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import type { ConflictInput } from "../../src/diagnose/conflict-findings.ts";
-import { chainsFrom } from "../../src/diagnose/foreign-ruleset.ts";
+import type { ConflictInput } from "../../src/monitoring/diagnose/conflict-findings.ts";
+import { chainsFrom } from "../../src/monitoring/diagnose/foreign-ruleset.ts";
 import { findingsOn, HOME } from "./support/conflict-findings.ts";
 
 type Expression = Record<string, unknown>;

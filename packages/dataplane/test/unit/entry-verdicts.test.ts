@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { parseAddress } from "../../src/addresses/cidr.ts";
-import { decide, routeText } from "../../src/contract/decide.ts";
-import type { ExitReports } from "../../src/contract/exit-report.ts";
-import { hostFactsOf } from "../../src/contract/host-facts.ts";
-import type { NetworkPlan, PlanRoute } from "../../src/contract/plan.ts";
-import { routeTableOf } from "../../src/contract/route-table.ts";
-import { hopsOfProbe } from "../../src/diagnose/trace.ts";
+import { parseAddress } from "../../src/base/addresses/cidr.ts";
+import { hopsOfProbe } from "../../src/monitoring/diagnose/trace.ts";
 import type { ProbeOutcome } from "../../src/pegasus/contract.ts";
+import { decide, routeText } from "../../src/plan/contract/decide.ts";
+import type { ExitReports } from "../../src/plan/contract/exit-report.ts";
+import { hostFactsOf } from "../../src/plan/contract/host-facts.ts";
+import type { NetworkPlan, PlanRoute } from "../../src/plan/contract/plan.ts";
+import { routeTableOf } from "../../src/plan/contract/route-table.ts";
 import { PEER_B, plan, service } from "./support/example.ts";
 
 const addressOf = (text: string) => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { chainsFromSave } from "../../src/diagnose/iptables-ruleset.ts";
+import { chainsFromSave } from "../../src/monitoring/diagnose/iptables-ruleset.ts";
 import { findingsOn } from "./support/conflict-findings.ts";
 
 /** A ruleset in the output format of `iptables-legacy-save -t filter`. */

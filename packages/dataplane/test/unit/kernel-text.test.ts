@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import type { PlanService } from "../../src/contract/plan.ts";
-import { desiredState } from "../../src/gateway/desired-state.ts";
-import { nftTable, nftTransaction, tableParts } from "../../src/nftables/nft.ts";
-import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
-import { argumentsOf, changesBetween } from "../../src/reconcile/changes.ts";
-import { NOTHING_OBSERVED, type ObservedKernel } from "../../src/reconcile/observed.ts";
+import { argumentsOf, changesBetween } from "../../src/kernel/reconcile/changes.ts";
+import { NOTHING_OBSERVED, type ObservedKernel } from "../../src/kernel/reconcile/observed.ts";
+import type { PlanService } from "../../src/plan/contract/plan.ts";
+import { desiredFromPlan } from "../../src/plan/desired/desired-from-plan.ts";
+import { desiredState } from "../../src/plan/gateway/desired-state.ts";
+import { nftTable, nftTransaction, tableParts } from "../../src/plan/nftables/nft.ts";
 import { CONFIG, hostInfoFor, LINKS, link, onLan, plan, routed } from "./support/example.ts";
 import { changesText, commandsText, tablesText } from "./support/kernel-text.ts";
 

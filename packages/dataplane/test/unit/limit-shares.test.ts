@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { BandwidthAllocator, type BandwidthLimit, splitRate } from "../../src/paths/qos/bandwidth-allocator.ts";
 import { sharesOf } from "../../src/pegasus/workers/worker-rates.ts";
-import { BandwidthAllocator, type BandwidthLimit, splitRate } from "../../src/qos/bandwidth-allocator.ts";
 
 const LIMIT = 20_000_000;
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { createLog } from "../../src/linux/log.ts";
+import { createLog } from "../../src/base/linux/log.ts";
 
 function linesOf(format: "json" | "text", level: "info" | "warn" = "info"): string[] {
   const lines: string[] = [];

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import type { PlanService } from "../../src/contract/plan.ts";
-import { createLog } from "../../src/linux/log.ts";
-import { classCountsFrom } from "../../src/linux/netlink/htb-counters.ts";
-import { messagesFrom } from "../../src/linux/netlink/netlink.ts";
-import { generationFrom } from "../../src/linux/netlink/nft-generation.ts";
-import { type Counts, type TableParts, tableParts } from "../../src/nftables/nft.ts";
-import { nftDifference } from "../../src/nftables/nft-difference.ts";
-import { desiredFromPlan } from "../../src/planning/desired-from-plan.ts";
-import { NO_TABLE } from "../../src/reconcile/observed.ts";
-import { TableWriter } from "../../src/reconcile/table-writer.ts";
+import { createLog } from "../../src/base/linux/log.ts";
+import { classCountsFrom } from "../../src/base/linux/netlink/htb-counters.ts";
+import { messagesFrom } from "../../src/base/linux/netlink/netlink.ts";
+import { generationFrom } from "../../src/base/linux/netlink/nft-generation.ts";
+import { NO_TABLE } from "../../src/kernel/reconcile/observed.ts";
+import { TableWriter } from "../../src/kernel/reconcile/table-writer.ts";
+import type { PlanService } from "../../src/plan/contract/plan.ts";
+import { desiredFromPlan } from "../../src/plan/desired/desired-from-plan.ts";
+import { type Counts, type TableParts, tableParts } from "../../src/plan/nftables/nft.ts";
+import { nftDifference } from "../../src/plan/nftables/nft-difference.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
 import { CONFIG, hostInfoFor, onLan, plan, routed, service } from "./support/example.ts";
 

@@ -1,13 +1,13 @@
 import { fault, faultText } from "@arctic/core/faults";
 import { expect, test } from "vitest";
-import { stopping } from "../../src/contract/inspection.ts";
-import { type NetworkPlan, observationSchema } from "../../src/contract/plan.ts";
-import { desiredState } from "../../src/gateway/desired-state.ts";
-import type { HostInfo } from "../../src/planning/host-info.ts";
-import type { KernelReport } from "../../src/reconcile/reconciler.ts";
-import { faultsFrom } from "../../src/report/faults.ts";
-import { observationFrom } from "../../src/report/observation.ts";
-import type { PegasusReport } from "../../src/report/service-state.ts";
+import type { KernelReport } from "../../src/kernel/reconcile/reconciler.ts";
+import { faultsFrom } from "../../src/monitoring/report/faults.ts";
+import { observationFrom } from "../../src/monitoring/report/observation.ts";
+import type { PegasusReport } from "../../src/monitoring/report/service-state.ts";
+import { stopping } from "../../src/plan/contract/inspection.ts";
+import { type NetworkPlan, observationSchema } from "../../src/plan/contract/plan.ts";
+import type { HostInfo } from "../../src/plan/desired/host-info.ts";
+import { desiredState } from "../../src/plan/gateway/desired-state.ts";
 import { gatewayPlan } from "./networks/example.ts";
 import { CONFIG, hostInfoFor, PEER_B, plan, ROUTED, routed } from "./support/example.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { linkInNetworkOf, linksFromIp } from "../../src/planning/host-links.ts";
-import { batchErrors } from "../../src/reconcile/namespace-writer.ts";
-import { limitsFromTc, observeKernel, routingFromIp } from "../../src/reconcile/observed.ts";
+import { batchErrors } from "../../src/kernel/reconcile/namespace-writer.ts";
+import { limitsFromTc, observeKernel, routingFromIp } from "../../src/kernel/reconcile/observed.ts";
+import { linkInNetworkOf, linksFromIp } from "../../src/plan/desired/host-links.ts";
 import { createMemoryRunner } from "../support/memory-runner.ts";
 import { link, route } from "./support/example.ts";
 

@@ -1,7 +1,7 @@
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { CATALOG, entryOf, withDetail } from "@arctic/planner";
 import { describe, expect, it } from "vitest";
-import { FAULT_CODES } from "../../../../dataplane/src/contract/inspection.ts";
+import { FAULT_CODES } from "../../../../dataplane/src/plan/contract/inspection.ts";
 import { MAX_REPORT_BYTES, stateReportOf } from "../../../src/peer/state-report.ts";
 
 describe("a fault that leaves the agent", () => {

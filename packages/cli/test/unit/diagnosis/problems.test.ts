@@ -4,8 +4,8 @@ import { CATALOG, type ClusterView, problemsOf } from "@arctic/agent/client/port
 import { faultText } from "@arctic/core/faults";
 import { peerId, samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
-import { FAULT_CODES } from "../../../../dataplane/src/contract/inspection.ts";
-import { healthFindings } from "../../../../dataplane/src/diagnose/host-health.ts";
+import { healthFindings } from "../../../../dataplane/src/monitoring/diagnose/host-health.ts";
+import { FAULT_CODES } from "../../../../dataplane/src/plan/contract/inspection.ts";
 import { hiddenNamesWarnings } from "../../../src/compat/old-agents.ts";
 
 const fault = (code: string, facts: Fault["facts"] = {}): Fault => ({ code, facts: { detail: code, ...facts } });

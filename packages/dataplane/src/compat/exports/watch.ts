@@ -1,5 +1,5 @@
 /** Keeps the control client's `watch` from release 0.1. */
-import type { Observation } from "../../contract/plan.ts";
+import type { Observation } from "../../plan/contract/plan.ts";
 
 /** @deprecated The ids of the services and peers whose state has changed. Compare the results of `observe`. */
 export interface ObservedChange {

@@ -1,6 +1,7 @@
 /** Finds the conntrack entries of release 0.3, which mapped addresses in the host's namespace. */
-import { atThisSite, type RouteTable } from "../../contract/route-table.ts";
-import type { Tuple } from "../../linux/netlink/conntrack.ts";
+
+import type { Tuple } from "../../base/linux/netlink/conntrack.ts";
+import { atThisSite, type RouteTable } from "../../plan/contract/route-table.ts";
 
 /** Whether a request came out of the veth with a mapped destination. The inner namespace now translates it first. */
 export function wasMappedOnHost(table: RouteTable, { destination }: Tuple): boolean {

@@ -9,7 +9,7 @@ import {
   NLM_F_DUMP,
   NLM_F_REQUEST,
   requestNetlink,
-} from "../../linux/netlink/netlink.ts";
+} from "../../base/linux/netlink/netlink.ts";
 
 const NETLINK_XFRM = 6;
 const XFRM_MSG_DELPOLICY = 0x14;

@@ -1,4 +1,4 @@
-import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
+import { type IpAddress, parseSocketAddress } from "../../base/addresses/cidr.ts";
 import type { Endpoint } from "../frames/frame.ts";
 import { listenTransparent } from "../link/socket.ts";
 import { prepareLanSocket, resetSocket } from "../splice/lan-socket.ts";

@@ -1,6 +1,6 @@
-import { joinsNetworks } from "../../contract/legs.ts";
-import type { LoggedPacket } from "../../linux/netlink/packet-log.ts";
-import { REFUSED_MARK } from "../../planning/mark.ts";
+import type { LoggedPacket } from "../../base/linux/netlink/packet-log.ts";
+import { joinsNetworks } from "../../plan/contract/legs.ts";
+import { REFUSED_MARK } from "../../plan/desired/mark.ts";
 import type { PegasusService } from "../contract.ts";
 import type { Mux } from "../flows/mux.ts";
 import * as TIMERS from "../flows/timers.ts";

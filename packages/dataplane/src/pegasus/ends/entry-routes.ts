@@ -1,9 +1,9 @@
 import { PROTOCOLS } from "@arctic/core/match";
-import type { IpAddress } from "../../addresses/cidr.ts";
-import { forbiddenKindOf, isLoopback } from "../../addresses/forbidden-addresses.ts";
-import { decide, type Verdict } from "../../contract/decide.ts";
-import { atOtherSites, atThisSite, RouteTable } from "../../contract/route-table.ts";
-import { PEER_MASK, peerMark } from "../../planning/mark.ts";
+import type { IpAddress } from "../../base/addresses/cidr.ts";
+import { forbiddenKindOf, isLoopback } from "../../base/addresses/forbidden-addresses.ts";
+import { decide, type Verdict } from "../../plan/contract/decide.ts";
+import { atOtherSites, atThisSite, RouteTable } from "../../plan/contract/route-table.ts";
+import { PEER_MASK, peerMark } from "../../plan/desired/mark.ts";
 import type { PegasusPlan, PegasusService } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Endpoint, OpenRequest } from "../frames/frame.ts";

@@ -1,8 +1,8 @@
-import type { IpAddress } from "../../addresses/cidr.ts";
-import { EXCESS_LOG_PREFIX } from "../../contract/excess.ts";
-import { type LoggedPacket, type PacketLog, receivePackets } from "../../linux/netlink/packet-log.ts";
-import { ABANDONED_LOG_PREFIX } from "../../nftables/pegasus-chains.ts";
-import { connectedListener } from "../../planning/names.ts";
+import type { IpAddress } from "../../base/addresses/cidr.ts";
+import { type LoggedPacket, type PacketLog, receivePackets } from "../../base/linux/netlink/packet-log.ts";
+import { EXCESS_LOG_PREFIX } from "../../plan/contract/excess.ts";
+import { connectedListener } from "../../plan/desired/names.ts";
+import { ABANDONED_LOG_PREFIX } from "../../plan/nftables/pegasus-chains.ts";
 import { NO_PLAN, type PegasusPlan, type PegasusService, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import { MAX_FLOWS, type Mux } from "../flows/mux.ts";

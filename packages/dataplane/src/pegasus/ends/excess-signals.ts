@@ -1,6 +1,6 @@
-import { addressToBytes, type IpAddress } from "../../addresses/cidr.ts";
-import { SIGNAL_PROTOCOL } from "../../contract/excess.ts";
-import { ENTRY_ROLE, TPROXY_MARK } from "../../planning/mark.ts";
+import { addressToBytes, type IpAddress } from "../../base/addresses/cidr.ts";
+import { SIGNAL_PROTOCOL } from "../../plan/contract/excess.ts";
+import { ENTRY_ROLE, TPROXY_MARK } from "../../plan/desired/mark.ts";
 import { sendPacket } from "./syn-packet.ts";
 
 /** The packets with which a worker fills the sets of nftables/excess-chains.ts. These packets never leave the host. */

@@ -1,6 +1,6 @@
-import type { Carried } from "../../contract/decide.ts";
-import { takeInnerSocket } from "../../linux/inner-sockets.ts";
-import { HANDSHAKE_ONLY_MARK, MASQUERADE_MARK } from "../../planning/mark.ts";
+import { takeInnerSocket } from "../../base/linux/inner-sockets.ts";
+import type { Carried } from "../../plan/contract/decide.ts";
+import { HANDSHAKE_ONLY_MARK, MASQUERADE_MARK } from "../../plan/desired/mark.ts";
 import { NO_PLAN, type PegasusPlan, type ServiceEnd } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import { MAX_FLOWS } from "../flows/mux.ts";

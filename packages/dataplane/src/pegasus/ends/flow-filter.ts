@@ -1,9 +1,9 @@
 import { fault } from "@arctic/core/faults";
 import { PROTOCOLS } from "@arctic/core/match";
-import { decide, refusalOf, refused, type Verdict } from "../../contract/decide.ts";
-import type { SiteReport } from "../../contract/gateway-report.ts";
-import { type HostFacts, hostFactsOf } from "../../contract/host-facts.ts";
-import { RouteTable } from "../../contract/route-table.ts";
+import { decide, refusalOf, refused, type Verdict } from "../../plan/contract/decide.ts";
+import type { SiteReport } from "../../plan/contract/gateway-report.ts";
+import { type HostFacts, hostFactsOf } from "../../plan/contract/host-facts.ts";
+import { RouteTable } from "../../plan/contract/route-table.ts";
 import type { PegasusPlan } from "../contract.ts";
 import type { OpenRequest } from "../frames/frame.ts";
 import type { HostAddresses } from "./host-addresses.ts";

@@ -1,4 +1,4 @@
-import { formatAddress, type IpAddress } from "../../addresses/cidr.ts";
+import { formatAddress, type IpAddress } from "../../base/addresses/cidr.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";
 
 /**

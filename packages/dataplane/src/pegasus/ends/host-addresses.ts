@@ -1,6 +1,6 @@
 import { networkInterfaces } from "node:os";
-import { formatAddress } from "../../addresses/cidr.ts";
-import { type HostFacts, hostFactsOf } from "../../contract/host-facts.ts";
+import { formatAddress } from "../../base/addresses/cidr.ts";
+import { type HostFacts, hostFactsOf } from "../../plan/contract/host-facts.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { isBindable } from "../link/socket.ts";
 

@@ -1,6 +1,6 @@
 import { randomInt } from "node:crypto";
-import { SIGNALS, type Signal } from "../../nftables/endpoint-chains.ts";
-import { TPROXY_MARK } from "../../planning/mark.ts";
+import { TPROXY_MARK } from "../../plan/desired/mark.ts";
+import { SIGNALS, type Signal } from "../../plan/nftables/endpoint-chains.ts";
 import type { Endpoint } from "../frames/frame.ts";
 import { acceptedEndpoints } from "../link/socket.ts";
 import type { HalfOpenConnection } from "../liveness/half-open-resets.ts";

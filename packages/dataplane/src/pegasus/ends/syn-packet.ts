@@ -1,6 +1,6 @@
-import { checksumOf } from "../../addresses/checksum.ts";
-import { addressFromBytes, addressToBytes } from "../../addresses/cidr.ts";
-import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../linux/libc.ts";
+import { checksumOf } from "../../base/addresses/checksum.ts";
+import { addressFromBytes, addressToBytes } from "../../base/addresses/cidr.ts";
+import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../base/linux/libc.ts";
 import type { Endpoint } from "../frames/frame.ts";
 import { acceptedEndpoints, setMark, socketAddress } from "../link/socket.ts";
 

@@ -1,4 +1,4 @@
-import { addressFromBytes, addressToBytes, formatAddress, type IpAddress } from "../../addresses/cidr.ts";
+import { addressFromBytes, addressToBytes, formatAddress, type IpAddress } from "../../base/addresses/cidr.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
 /** The request with which a flow is opened, and its encoding in an OPEN frame. */

@@ -1,5 +1,5 @@
 import { createHash, generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:crypto";
-import { addressToBytes, parseAddress } from "../../addresses/cidr.ts";
+import { addressToBytes, parseAddress } from "../../base/addresses/cidr.ts";
 
 /** A key and its self-signed certificate, for Pegasus and for the agent. Peers pin the certificate by its hash. */
 export interface TlsIdentity {

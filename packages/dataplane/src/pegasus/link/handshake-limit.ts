@@ -1,4 +1,4 @@
-import { formatAddress, type IpAddress, maskAddress } from "../../addresses/cidr.ts";
+import { formatAddress, type IpAddress, maskAddress } from "../../base/addresses/cidr.ts";
 
 /** The length of the IPv6 prefix within which one host can usually choose any address. */
 const IPV6_SITE_BITS = 64;

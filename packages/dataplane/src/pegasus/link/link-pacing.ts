@@ -1,6 +1,6 @@
 import type net from "node:net";
 import { CAREFUL_RESUME_TIMING } from "../../base/timing/pegasus.ts";
-import { TRANSFER_START_PRIORITY } from "../../planning/names.ts";
+import { TRANSFER_START_PRIORITY } from "../../plan/desired/names.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { CarefulResume } from "./congestion/careful-resume.ts";
 import { DeliveryMeter } from "./congestion/delivery-meter.ts";

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createServer, type Server, type TLSSocket } from "node:tls";
-import { type IpAddress, parseSocketAddress } from "../../addresses/cidr.ts";
+import { type IpAddress, parseSocketAddress } from "../../base/addresses/cidr.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket } from "../peers/network.ts";
 import type { TlsIdentity } from "./certificate.ts";

@@ -1,6 +1,6 @@
 import type { Server, Socket } from "node:net";
-import { useBbr } from "../../linux/bbr.ts";
-import { libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM, SOL_SOCKET } from "../../linux/libc.ts";
+import { useBbr } from "../../base/linux/bbr.ts";
+import { libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM, SOL_SOCKET } from "../../base/linux/libc.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { handleOf, isHandle, type SocketHandle, unconnectedSocket } from "./node-internals.ts";
 

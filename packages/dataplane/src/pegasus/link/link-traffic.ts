@@ -1,4 +1,4 @@
-import type { LinkTraffic } from "../../activity/contract.ts";
+import type { LinkTraffic } from "../../base/path-reports.ts";
 
 /** Counts the data of flows on a worker's links, for the parent's measure of each path's activity. */
 

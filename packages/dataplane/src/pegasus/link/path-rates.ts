@@ -1,4 +1,4 @@
-import { type KnownRate, MOST_KNOWN_RATES, type PathEnds, pathKeyOf } from "../../activity/contract.ts";
+import { type KnownRate, MOST_KNOWN_RATES, type PathEnds, pathKeyOf } from "../../base/path-reports.ts";
 import { PathRate } from "./congestion/path-rate.ts";
 
 /** The rates of this worker's paths. All links between the same two addresses share a rate. */

@@ -6,9 +6,9 @@ import {
   type IpAddress,
   ipv4Within,
   parseAddress,
-} from "../../addresses/cidr.ts";
-import { useBbr, useReno } from "../../linux/bbr.ts";
-import { innerSocket, takeInnerSocket } from "../../linux/inner-sockets.ts";
+} from "../../base/addresses/cidr.ts";
+import { useBbr, useReno } from "../../base/linux/bbr.ts";
+import { innerSocket, takeInnerSocket } from "../../base/linux/inner-sockets.ts";
 import {
   lastError,
   libc,
@@ -18,7 +18,7 @@ import {
   SOCK_STREAM,
   SOL_SOCKET,
   SocketError,
-} from "../../linux/libc.ts";
+} from "../../base/linux/libc.ts";
 import type { Endpoint } from "../frames/frame.ts";
 import type { KeepalivePace } from "../peers/network.ts";
 import { fdOf } from "./node-internals.ts";

@@ -1,5 +1,5 @@
 import type net from "node:net";
-import { libc } from "../../linux/libc.ts";
+import { libc } from "../../base/linux/libc.ts";
 import type { FlightSample } from "./congestion/flight-meter.ts";
 import type { BbrModel, PathSample } from "./congestion/rate-limit.ts";
 import { fdOf } from "./node-internals.ts";

@@ -1,8 +1,8 @@
 import type { TLSSocket } from "node:tls";
 import { SHORTEST_PATH_MS, TLS_LINK_TIMING } from "../../base/timing/pegasus.ts";
 import { capabilitiesOf, LINK_VERSIONS, type LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
-import type { LinkSample } from "../../contract/loss-repair.ts";
-import { SMALL_FLOWS_PRIORITY } from "../../planning/names.ts";
+import type { LinkSample } from "../../plan/contract/loss-repair.ts";
+import { SMALL_FLOWS_PRIORITY } from "../../plan/desired/names.ts";
 import type { PeerLink, Receiver } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { ProtocolError } from "../frames/frame.ts";

@@ -1,4 +1,4 @@
-import type { ConnectOutcome } from "../../contract/connect-outcomes.ts";
+import type { ConnectOutcome } from "../../plan/contract/connect-outcomes.ts";
 import { type ServiceEnd, serviceKey } from "../contract.ts";
 import type { ResetCode } from "../frames/frame.ts";
 import type { SpliceWatcher } from "../splice/splice.ts";

@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { CONNECT_OUTCOMES } from "../../contract/connect-outcomes.ts";
-import { SHARED_RESOURCES } from "../../contract/excess.ts";
+import { CONNECT_OUTCOMES } from "../../plan/contract/connect-outcomes.ts";
+import { SHARED_RESOURCES } from "../../plan/contract/excess.ts";
 
 /**
  * The counters that a worker reports to its parent. A worker imports only the types, because zod would cost it several

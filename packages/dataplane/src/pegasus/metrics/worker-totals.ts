@@ -1,4 +1,4 @@
-import { CONNECT_OUTCOMES, type ConnectOutcome, type Connects } from "../../contract/connect-outcomes.ts";
+import { CONNECT_OUTCOMES, type ConnectOutcome, type Connects } from "../../plan/contract/connect-outcomes.ts";
 import { type PegasusCounters, serviceKey } from "../contract.ts";
 import type { LastError, ServiceCounts, WorkerCounts } from "./worker-counts.ts";
 

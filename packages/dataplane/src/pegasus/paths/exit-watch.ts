@@ -1,4 +1,4 @@
-import type { ExitReport } from "../../contract/exit-report.ts";
+import type { ExitReport } from "../../plan/contract/exit-report.ts";
 import type { Session } from "../flows/session.ts";
 import * as TIMERS from "../flows/timers.ts";
 

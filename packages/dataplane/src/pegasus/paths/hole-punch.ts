@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { backoffMs } from "@arctic/core/internal/pacing";
-import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
-import { forbiddenKindOf } from "../../addresses/forbidden-addresses.ts";
+import { formatAddress, parseAddress } from "../../base/addresses/cidr.ts";
+import { forbiddenKindOf } from "../../base/addresses/forbidden-addresses.ts";
 import { type PathProfile, profileOf } from "../../base/path-profiles.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { type Endpoint, formatEndpoint } from "../frames/frame.ts";

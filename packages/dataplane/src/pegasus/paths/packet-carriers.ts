@@ -1,4 +1,4 @@
-import { parseAddress } from "../../addresses/cidr.ts";
+import { parseAddress } from "../../base/addresses/cidr.ts";
 import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusPeer, PegasusPlan } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";

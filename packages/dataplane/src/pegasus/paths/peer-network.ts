@@ -1,4 +1,4 @@
-import { formatAddress, parseAddress } from "../../addresses/cidr.ts";
+import { formatAddress, parseAddress } from "../../base/addresses/cidr.ts";
 import { profileOf } from "../../base/path-profiles.ts";
 import {
   type LinkAlert,

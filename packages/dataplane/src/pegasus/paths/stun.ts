@@ -1,4 +1,4 @@
-import { addressFromBytes, addressToBytes } from "../../addresses/cidr.ts";
+import { addressFromBytes, addressToBytes } from "../../base/addresses/cidr.ts";
 import type { Endpoint } from "../frames/frame.ts";
 
 /**

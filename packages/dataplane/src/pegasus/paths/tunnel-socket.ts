@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { NARROWEST_TUNNEL_BYTES } from "../../planning/names.ts";
+import { NARROWEST_TUNNEL_BYTES } from "../../plan/desired/names.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { Endpoint } from "../frames/frame.ts";
 import { decodeStun, encodeStun, STUN_ID_BYTES } from "./stun.ts";

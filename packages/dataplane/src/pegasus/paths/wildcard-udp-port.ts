@@ -1,6 +1,6 @@
 import koffi from "koffi";
-import { addressFromBytes, addressToBytes, type IpAddress } from "../../addresses/cidr.ts";
-import { lastError, libc, type MessageHeader, SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK } from "../../linux/libc.ts";
+import { addressFromBytes, addressToBytes, type IpAddress } from "../../base/addresses/cidr.ts";
+import { lastError, libc, type MessageHeader, SOCK_CLOEXEC, SOCK_DGRAM, SOCK_NONBLOCK } from "../../base/linux/libc.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { Endpoint } from "../frames/frame.ts";
 import { socketAddress } from "../link/socket.ts";

@@ -1,4 +1,4 @@
-import { sourceAmong } from "../../addresses/source-address.ts";
+import { sourceAmong } from "../../base/addresses/source-address.ts";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";
 import * as TIMERS from "../flows/timers.ts";

@@ -1,5 +1,5 @@
-import type { IpAddress } from "../../addresses/cidr.ts";
-import { libc } from "../../linux/libc.ts";
+import type { IpAddress } from "../../base/addresses/cidr.ts";
+import { libc } from "../../base/linux/libc.ts";
 import type { FairShares } from "./fair-shares.ts";
 
 /**

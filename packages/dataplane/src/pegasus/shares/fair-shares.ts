@@ -1,6 +1,6 @@
-import { formatAddress, type IpAddress } from "../../addresses/cidr.ts";
+import { formatAddress, type IpAddress } from "../../base/addresses/cidr.ts";
 import { FAIR_SHARES_TIMING } from "../../base/timing/pegasus.ts";
-import type { ExcessClient, SharedResource } from "../../contract/excess.ts";
+import type { ExcessClient, SharedResource } from "../../plan/contract/excess.ts";
 
 /**
  * Divides a worker's resources among clients by dynamic thresholds (Choudhury and Hahne, "Dynamic queue length

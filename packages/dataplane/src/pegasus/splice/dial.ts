@@ -1,4 +1,4 @@
-import { lastErrorName, libc, SocketError } from "../../linux/libc.ts";
+import { lastErrorName, libc, SocketError } from "../../base/linux/libc.ts";
 import type { Endpoint, ResetCode } from "../frames/frame.ts";
 import { socketAddress } from "../link/socket.ts";
 import { prepareLanSocket, takeSocketError } from "./lan-socket.ts";

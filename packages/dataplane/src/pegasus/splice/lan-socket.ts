@@ -1,4 +1,4 @@
-import { errorName, libc, SOL_SOCKET } from "../../linux/libc.ts";
+import { errorName, libc, SOL_SOCKET } from "../../base/linux/libc.ts";
 import type { EndpointSample } from "../liveness/watched-connection.ts";
 import type { Delivery } from "./ending.ts";
 import { closeDescriptor } from "./poller.ts";

@@ -1,4 +1,4 @@
-import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, wouldBlock } from "../../linux/libc.ts";
+import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, wouldBlock } from "../../base/linux/libc.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { closeDescriptor, type Polled, watchDescriptor } from "./poller.ts";
 

@@ -1,5 +1,5 @@
 import koffi from "koffi";
-import { lastError, libc } from "../../linux/libc.ts";
+import { lastError, libc } from "../../base/linux/libc.ts";
 
 /**
  * Watches the descriptors of clients and servers, which need none of `net.Socket`'s streams and events. They are in one

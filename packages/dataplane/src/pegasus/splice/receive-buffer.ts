@@ -1,5 +1,5 @@
+import { libc, SOL_SOCKET } from "../../base/linux/libc.ts";
 import { RECEIVE_BUFFER_TIMING } from "../../base/timing/pegasus.ts";
-import { libc, SOL_SOCKET } from "../../linux/libc.ts";
 import { minRoundTripMs, setOption } from "./lan-socket.ts";
 
 /**

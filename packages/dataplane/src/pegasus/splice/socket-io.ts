@@ -1,5 +1,5 @@
 import { writevSync } from "node:fs";
-import { lastErrorName, libc, wouldBlock } from "../../linux/libc.ts";
+import { lastErrorName, libc, wouldBlock } from "../../base/linux/libc.ts";
 import { buffers, type PooledBuffer } from "../buffers/buffer-pool.ts";
 import type { End } from "../frames/frame.ts";
 

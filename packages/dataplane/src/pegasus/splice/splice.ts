@@ -1,4 +1,4 @@
-import { libc, SocketError } from "../../linux/libc.ts";
+import { libc, SocketError } from "../../base/linux/libc.ts";
 import { keep, type PooledBuffer } from "../buffers/buffer-pool.ts";
 import { ByteQueue } from "../buffers/byte-queue.ts";
 import type { Flow, FlowHandler } from "../flows/flow.ts";

@@ -1,8 +1,8 @@
 import { totalmem } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ExitReport } from "../../contract/exit-report.ts";
-import { contested } from "../../contract/match.ts";
-import type { PacketLog } from "../../linux/netlink/packet-log.ts";
+import type { PacketLog } from "../../base/linux/netlink/packet-log.ts";
+import type { ExitReport } from "../../plan/contract/exit-report.ts";
+import { contested } from "../../plan/contract/match.ts";
 import { type LinkAlert, type PegasusPlan, type ProbeOutcome, type ServiceEnd, serviceKey } from "../contract.ts";
 import { Entry } from "../ends/entry.ts";
 import { signalExcess } from "../ends/excess-signals.ts";

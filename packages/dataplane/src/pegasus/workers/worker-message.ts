@@ -1,6 +1,6 @@
 import * as z from "zod";
-import { linkTrafficSchema } from "../../activity/contract.ts";
-import { linkSampleSchema } from "../../contract/loss-repair.ts";
+import { linkTrafficSchema } from "../../base/path-reports.ts";
+import { linkSampleSchema } from "../../plan/contract/loss-repair.ts";
 import type { LinkAlert, PegasusPlan, ServiceEnd } from "../contract.ts";
 import { type OpenRequest, RESET_CODES, type ResetCode } from "../frames/frame.ts";
 import type { TlsIdentity } from "../link/certificate.ts";

@@ -1,7 +1,7 @@
 import { backoffMs } from "@arctic/core/internal/pacing";
-import type { ExitReport } from "../../contract/exit-report.ts";
-import type { PacketLog } from "../../linux/netlink/packet-log.ts";
-import type { DroppedValues } from "../../linux/reading/plausible.ts";
+import type { PacketLog } from "../../base/linux/netlink/packet-log.ts";
+import type { DroppedValues } from "../../base/linux/reading/plausible.ts";
+import type { ExitReport } from "../../plan/contract/exit-report.ts";
 import {
   type LimitedUse,
   NO_PLAN,

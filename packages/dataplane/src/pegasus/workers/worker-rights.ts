@@ -1,7 +1,7 @@
 import { release } from "node:os";
-import { lastError, libc } from "../../linux/libc.ts";
-import { isKernelAtLeast } from "../../linux/prerequisites.ts";
-import { WORKER_UID } from "../../planning/names.ts";
+import { lastError, libc } from "../../base/linux/libc.ts";
+import { isKernelAtLeast } from "../../base/linux/prerequisites.ts";
+import { WORKER_UID } from "../../plan/desired/names.ts";
 
 const CAP_NET_ADMIN = 12;
 const CAP_NET_RAW = 13;

@@ -1,11 +1,11 @@
 import { fstatSync, statSync } from "node:fs";
 import { createServer } from "node:net";
 import { setFlagsFromString } from "node:v8";
-import type { ExitReport } from "../../contract/exit-report.ts";
-import { reserveCallMemory, startPool } from "../../linux/inner-sockets.ts";
-import { libc } from "../../linux/libc.ts";
-import { returnMemoryWhenQuiet } from "../../linux/memory-return.ts";
-import { enterNamespace } from "../../linux/namespace.ts";
+import { reserveCallMemory, startPool } from "../../base/linux/inner-sockets.ts";
+import { libc } from "../../base/linux/libc.ts";
+import { returnMemoryWhenQuiet } from "../../base/linux/memory-return.ts";
+import { enterNamespace } from "../../base/linux/namespace.ts";
+import type { ExitReport } from "../../plan/contract/exit-report.ts";
 import { buffers } from "../buffers/buffer-pool.ts";
 import { RELAY_ENGINE } from "../contract.ts";
 import { openRawSockets } from "../ends/syn-packet.ts";

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import type { IpAddress } from "../../../src/addresses/cidr.ts";
+import type { IpAddress } from "../../../src/base/addresses/cidr.ts";
 import { watchAcceptQueue } from "../../../src/pegasus/shares/accept-queue.ts";
 import { FairShares } from "../../../src/pegasus/shares/fair-shares.ts";
 

@@ -4,7 +4,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { createLog } from "../../../src/linux/log.ts";
+import { createLog } from "../../../src/base/linux/log.ts";
 import { FormerWorkers, newSocketPath } from "../../../src/pegasus/workers/former-workers.ts";
 
 it("a former worker that exits before it has read the order to end has ended, too", async () => {

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import net from "node:net";
-import { takeInnerSocket } from "../../../src/linux/inner-sockets.ts";
-import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM } from "../../../src/linux/libc.ts";
+import { takeInnerSocket } from "../../../src/base/linux/inner-sockets.ts";
+import { lastError, libc, SOCK_CLOEXEC, SOCK_NONBLOCK, SOCK_STREAM } from "../../../src/base/linux/libc.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
 import type { ResetCode } from "../../../src/pegasus/frames/frame.ts";

@@ -2,8 +2,8 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { WITH_FIREWALLD } from "@arctic/testkit/hosts/firewalld.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test } from "vitest";
-import { dropFacts, forwardOpenings, type Opening } from "../../../src/diagnose/firewall-advice.ts";
-import { type Probe, passageOf } from "../../../src/diagnose/firewall-walk.ts";
+import { dropFacts, forwardOpenings, type Opening } from "../../../src/monitoring/diagnose/firewall-advice.ts";
+import { type Probe, passageOf } from "../../../src/monitoring/diagnose/firewall-walk.ts";
 import { arrivals, makeRouter, PROBES, readerOn } from "./router.ts";
 
 /** Each firewall drops everything that is forwarded or addressed to the host. */

@@ -2,7 +2,7 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { createRandom } from "@arctic/testkit/base/random.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { passageOf } from "../../../src/diagnose/firewall-walk.ts";
+import { passageOf } from "../../../src/monitoring/diagnose/firewall-walk.ts";
 import { arrivals, makeRouter, PROBES, type Router, readerOn } from "./router.ts";
 import { NO_FIREWALL, randomFirewall } from "./rulesets.ts";
 

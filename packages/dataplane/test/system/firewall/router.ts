@@ -1,7 +1,7 @@
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
-import { parseAddress, single } from "../../../src/addresses/cidr.ts";
-import type { Probe } from "../../../src/diagnose/firewall-walk.ts";
-import type { ForeignChain } from "../../../src/diagnose/foreign-chain.ts";
+import { parseAddress, single } from "../../../src/base/addresses/cidr.ts";
+import type { Probe } from "../../../src/monitoring/diagnose/firewall-walk.ts";
+import type { ForeignChain } from "../../../src/monitoring/diagnose/foreign-chain.ts";
 
 /**
  * The topology is client ── lan0 router arx-0 ── server. Each probe has its own DSCP, so that the server can identify
@@ -86,7 +86,7 @@ export async function arrivals(world: Router): Promise<boolean[]> {
 }
 
 const READ = `
-import { readForeignChains } from ${JSON.stringify(new URL("../../../src/diagnose/foreign-ruleset.ts", import.meta.url).href)};
+import { readForeignChains } from ${JSON.stringify(new URL("../../../src/monitoring/diagnose/foreign-ruleset.ts", import.meta.url).href)};
 import { spawnSync } from "node:child_process";
 import { createInterface } from "node:readline";
 const run = async ([program, ...args]) => {

@@ -3,7 +3,7 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { makeWorld, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-const SOURCE = fileURLToPath(new URL("../../../src/linux/netlink/change-watch.ts", import.meta.url));
+const SOURCE = fileURLToPath(new URL("../../../src/base/linux/netlink/change-watch.ts", import.meta.url));
 
 /** Runs each command in the watched namespace, and queries the watch before and after the command. */
 const SCRIPT = `

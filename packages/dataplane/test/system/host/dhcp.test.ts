@@ -5,7 +5,7 @@ import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { PEER_A, PEER_B, SERVICE_LAN, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { serviceLinkName } from "../../../src/planning/names.ts";
+import { serviceLinkName } from "../../../src/plan/desired/names.ts";
 
 const missing = await missingForWorld();
 const LINK = serviceLinkName(SERVICE_LAN);

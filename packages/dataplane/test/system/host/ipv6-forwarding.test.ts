@@ -9,9 +9,9 @@ const source = (path: string): string => JSON.stringify(new URL(`../../../${path
  * them.
  */
 const SETTINGS = `
-  const { applySysctls, procSysctls } = await import(${source("src/linux/sysctl.ts")});
-  const { readBaseSysctls } = await import(${source("src/reconcile/host-reading.ts")});
-  const { desiredState } = await import(${source("src/gateway/desired-state.ts")});
+  const { applySysctls, procSysctls } = await import(${source("src/base/linux/sysctl.ts")});
+  const { readBaseSysctls } = await import(${source("src/kernel/reconcile/host-reading.ts")});
+  const { desiredState } = await import(${source("src/plan/gateway/desired-state.ts")});
   const { CONFIG, hostInfoFor, LINKS, plan, routed } = await import(${source("test/unit/support/example.ts")});
   const { execFileSync } = await import("node:child_process");
   const sysctls = procSysctls();

@@ -2,10 +2,10 @@ import { execFileSync } from "node:child_process";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test as it } from "vitest";
-import type { PlanService } from "../../../src/contract/plan.ts";
-import { desiredState } from "../../../src/gateway/desired-state.ts";
-import { nftTable } from "../../../src/nftables/nft.ts";
-import { nftDifference } from "../../../src/nftables/nft-difference.ts";
+import type { PlanService } from "../../../src/plan/contract/plan.ts";
+import { desiredState } from "../../../src/plan/gateway/desired-state.ts";
+import { nftTable } from "../../../src/plan/nftables/nft.ts";
+import { nftDifference } from "../../../src/plan/nftables/nft-difference.ts";
 import { CONFIG, hostInfoFor, onLan, plan, routed } from "../../unit/support/example.ts";
 
 const rulesetFor = (...services: PlanService[]) => {

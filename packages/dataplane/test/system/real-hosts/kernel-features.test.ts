@@ -2,10 +2,10 @@ import { faultText } from "@arctic/core/faults";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
-import { KernelModules } from "../../../src/diagnose/kernel-modules.ts";
-import { desiredState } from "../../../src/gateway/desired-state.ts";
-import { probeNeighbour } from "../../../src/linux/netlink/neighbour-probes.ts";
-import { createRunner, type Runner } from "../../../src/linux/runner.ts";
+import { probeNeighbour } from "../../../src/base/linux/netlink/neighbour-probes.ts";
+import { createRunner, type Runner } from "../../../src/base/linux/runner.ts";
+import { KernelModules } from "../../../src/monitoring/diagnose/kernel-modules.ts";
+import { desiredState } from "../../../src/plan/gateway/desired-state.ts";
 import { CONFIG, hostInfoFor, onLan, plan, routed } from "../../unit/support/example.ts";
 import { testNamespace } from "./namespace.ts";
 

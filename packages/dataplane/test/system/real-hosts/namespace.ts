@@ -1,7 +1,7 @@
 import { closeSync, openSync } from "node:fs";
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 import { onTestFinished } from "vitest";
-import { enterNamespace, openOwnNamespace, type Within } from "../../../src/linux/namespace.ts";
+import { enterNamespace, openOwnNamespace, type Within } from "../../../src/base/linux/namespace.ts";
 
 export interface TestNamespace {
   readonly world: World<"host">;

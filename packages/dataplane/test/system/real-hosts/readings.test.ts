@@ -1,10 +1,10 @@
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { readForeignChains } from "../../../src/diagnose/foreign-ruleset.ts";
-import { libc } from "../../../src/linux/libc.ts";
-import { kernelTableReader } from "../../../src/linux/netlink/nft-table.ts";
-import type { Runner } from "../../../src/linux/runner.ts";
+import { libc } from "../../../src/base/linux/libc.ts";
+import { kernelTableReader } from "../../../src/base/linux/netlink/nft-table.ts";
+import type { Runner } from "../../../src/base/linux/runner.ts";
+import { readForeignChains } from "../../../src/monitoring/diagnose/foreign-ruleset.ts";
 import { type TestNamespace, testNamespace } from "./namespace.ts";
 
 const tableNamed = (name: string): string => `table inet ${name} {

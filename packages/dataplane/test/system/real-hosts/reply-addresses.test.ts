@@ -4,10 +4,10 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { PEER_A, PEER_B, planOf } from "@arctic/testkit/dataplanes/plans.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, onTestFinished, test } from "vitest";
+import { UdpProbes } from "../../../src/paths/uplinks/udp-probes.ts";
 import { encodeStun } from "../../../src/pegasus/paths/stun.ts";
 import { TunnelSocket } from "../../../src/pegasus/paths/tunnel-socket.ts";
-import { STUN_PORT, UPLINK_PROBE_PORT } from "../../../src/planning/allocation.ts";
-import { UdpProbes } from "../../../src/uplinks/udp-probes.ts";
+import { STUN_PORT, UPLINK_PROBE_PORT } from "../../../src/plan/desired/allocation.ts";
 import { type TestNamespace, testNamespace } from "./namespace.ts";
 
 /** The routes would choose the client's own address as the source of a reply. */

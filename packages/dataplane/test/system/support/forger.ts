@@ -1,4 +1,4 @@
-import { type IpAddress, parseSocketAddress } from "../../../src/addresses/cidr.ts";
+import { type IpAddress, parseSocketAddress } from "../../../src/base/addresses/cidr.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../../src/pegasus/flows/mux.ts";
 import type { ResetCode } from "../../../src/pegasus/frames/frame.ts";

@@ -4,7 +4,7 @@ import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { onLan, routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { finishInside, type Host, makeHosts, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
-import type { NetworkPlan } from "../../../src/contract/plan.ts";
+import type { NetworkPlan } from "../../../src/plan/contract/plan.ts";
 
 /**
  * The client and the server have no default route through their gateways, and filter by reverse path. They therefore

@@ -3,7 +3,7 @@ import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts
 import { PEER_A, PEER_B, planOf, planPeer, routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { UPLINK_PROBE_PREFIX } from "../../../src/planning/names.ts";
+import { UPLINK_PROBE_PREFIX } from "../../../src/plan/desired/names.ts";
 
 /** The path from a to b loses packets, and the return path does not. A client pings the server continuously. */
 const SERVER = "10.71.3.2";

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { PathChecks } from "../../../src/activity/path-checks.ts";
-import { PathModel } from "../../../src/activity/path-model.ts";
+import { PathChecks } from "../../../src/paths/activity/path-checks.ts";
+import { PathModel } from "../../../src/paths/activity/path-model.ts";
 import { WaitingClients } from "../../../src/pegasus/liveness/waiting-clients.ts";
 import { randomFrom, Time } from "../pegasus/lines/simulated-network.ts";
 

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { type MaxAge, TunnelCounters } from "../../../src/activity/tunnel-counters.ts";
-import { vxlanName } from "../../../src/planning/names.ts";
+import { type MaxAge, TunnelCounters } from "../../../src/paths/activity/tunnel-counters.ts";
+import { vxlanName } from "../../../src/plan/desired/names.ts";
 
 const PEER = "peer_01CX5ZZKBKACTAV9WEVGEMMVR1";
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { PATH_PROFILES, type ProbePace } from "../../../src/base/path-profiles.ts";
-import type { DesiredTunnelPeer } from "../../../src/planning/desired.ts";
+import type { DesiredTunnelPeer } from "../../../src/plan/desired/desired.ts";
 import { EndpointSearch } from "../../../src/tempest/endpoint-search.ts";
 import { PathMtu, SMALL } from "../../../src/tempest/path-mtu.ts";
 import type { WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";

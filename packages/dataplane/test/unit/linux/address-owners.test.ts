@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { desiredState } from "../../../src/gateway/desired-state.ts";
-import type { Runner } from "../../../src/linux/runner.ts";
-import { AddressOwners } from "../../../src/reconcile/address-owners.ts";
+import type { Runner } from "../../../src/base/linux/runner.ts";
+import { AddressOwners } from "../../../src/kernel/reconcile/address-owners.ts";
+import { desiredState } from "../../../src/plan/gateway/desired-state.ts";
 import { CONFIG, hostInfoFor, onLan, plan } from "../support/example.ts";
 
 test.each([

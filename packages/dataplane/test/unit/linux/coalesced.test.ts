@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { coalesced } from "../../../src/operation-queue.ts";
+import { coalesced } from "../../../src/program/operation-queue.ts";
 
 test("callers share a reading, but none that began before their call", async () => {
   const readings: PromiseWithResolvers<string>[] = [];

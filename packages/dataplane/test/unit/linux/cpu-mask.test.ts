@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { cpuMask } from "../../../src/linux/netlink/receive-tuning.ts";
+import { cpuMask } from "../../../src/base/linux/netlink/receive-tuning.ts";
 
 test.each([
   [1, "1"],

@@ -1,10 +1,10 @@
 import { faultText } from "@arctic/core/faults";
 import { describe, expect, test } from "vitest";
-import type { NetworkPlan } from "../../../src/contract/plan.ts";
-import { desiredState } from "../../../src/gateway/desired-state.ts";
-import { nftTable, tableParts } from "../../../src/nftables/nft.ts";
-import { desiredFromPlan } from "../../../src/planning/desired-from-plan.ts";
-import type { HostInfo } from "../../../src/planning/host-info.ts";
+import type { NetworkPlan } from "../../../src/plan/contract/plan.ts";
+import { desiredFromPlan } from "../../../src/plan/desired/desired-from-plan.ts";
+import type { HostInfo } from "../../../src/plan/desired/host-info.ts";
+import { desiredState } from "../../../src/plan/gateway/desired-state.ts";
+import { nftTable, tableParts } from "../../../src/plan/nftables/nft.ts";
 import {
   CONFIG,
   hostInfoFor,

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, test } from "vitest";
-import { isInUserNamespace, missingCapabilities, requireKernel } from "../../../src/linux/prerequisites.ts";
+import { isInUserNamespace, missingCapabilities, requireKernel } from "../../../src/base/linux/prerequisites.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "arctic-prerequisites-"));
 afterAll(() => rmSync(folder, { recursive: true }));

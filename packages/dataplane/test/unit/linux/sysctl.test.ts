@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { DesiredSysctl } from "../../../src/linux/sysctl.ts";
-import { applySysctls, commandFor, type SysctlJournal } from "../../../src/linux/sysctl.ts";
-import { readBaseSysctls } from "../../../src/reconcile/host-reading.ts";
+import type { DesiredSysctl } from "../../../src/base/linux/sysctl.ts";
+import { applySysctls, commandFor, type SysctlJournal } from "../../../src/base/linux/sysctl.ts";
+import { readBaseSysctls } from "../../../src/kernel/reconcile/host-reading.ts";
 import { memorySysctls } from "../../support/memory-sysctls.ts";
 import { link } from "../support/example.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { attribute, nested } from "../../../src/linux/netlink/netlink.ts";
-import { peersFrom, settingsDigestOf } from "../../../src/linux/netlink/wireguard-peers.ts";
+import { attribute, nested } from "../../../src/base/linux/netlink/netlink.ts";
+import { peersFrom, settingsDigestOf } from "../../../src/base/linux/netlink/wireguard-peers.ts";
 
 const numbers = (...values: bigint[]): Buffer => Buffer.from(BigUint64Array.from(values).buffer);
 const key = (byte: number): Buffer => attribute(1, Buffer.alloc(32, byte));

@@ -1,7 +1,7 @@
-import type { StateDir } from "../../../src/linux/state-dir.ts";
-import { nftTable } from "../../../src/nftables/nft.ts";
-import type { HostConfig } from "../../../src/planning/host-info.ts";
-import { saveForBoot } from "../../../src/reconcile/state-files.ts";
+import type { StateDir } from "../../../src/base/linux/state-dir.ts";
+import { saveForBoot } from "../../../src/kernel/reconcile/state-files.ts";
+import type { HostConfig } from "../../../src/plan/desired/host-info.ts";
+import { nftTable } from "../../../src/plan/nftables/nft.ts";
 import { onLan, plan, routed, LINKS as SERVICE_LINKS } from "../support/example.ts";
 import { LINKS } from "./example.ts";
 import { GATEWAYS, type Gateway, stateOfGateway } from "./gateways.ts";

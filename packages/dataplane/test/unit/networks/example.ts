@@ -1,8 +1,8 @@
 import { expect } from "vitest";
-import { parseAddress } from "../../../src/addresses/cidr.ts";
-import type { NetworkPlan, PlanAccess, PlanService } from "../../../src/contract/plan.ts";
-import { desiredState } from "../../../src/gateway/desired-state.ts";
-import type { HostConfig, HostInfo } from "../../../src/planning/host-info.ts";
+import { parseAddress } from "../../../src/base/addresses/cidr.ts";
+import type { NetworkPlan, PlanAccess, PlanService } from "../../../src/plan/contract/plan.ts";
+import type { HostConfig, HostInfo } from "../../../src/plan/desired/host-info.ts";
+import { desiredState } from "../../../src/plan/gateway/desired-state.ts";
 import { CONFIG, hostInfoFor, link, PEER_B, plan, route, routesOf, service } from "../support/example.ts";
 
 /** The gateway of 10.1.0.0/24, with the remote network 10.2.0.0/24. */

@@ -1,7 +1,7 @@
-import type { NetworkPlan, PlanAccess, PlanService } from "../../../src/contract/plan.ts";
-import { type DesiredState, desiredState } from "../../../src/gateway/desired-state.ts";
-import type { HostConfig } from "../../../src/planning/host-info.ts";
-import type { HostLink } from "../../../src/planning/host-links.ts";
+import type { NetworkPlan, PlanAccess, PlanService } from "../../../src/plan/contract/plan.ts";
+import type { HostConfig } from "../../../src/plan/desired/host-info.ts";
+import type { HostLink } from "../../../src/plan/desired/host-links.ts";
+import { type DesiredState, desiredState } from "../../../src/plan/gateway/desired-state.ts";
 import { CONFIG, hostInfoFor, link, PEER_B, peer, plan, route, routesOf, service } from "../support/example.ts";
 import { gatewayPlan, IN, LINKS, leg, OUT } from "./example.ts";
 

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { NetworkPlan } from "../../../src/contract/plan.ts";
-import type { TrackedFlow } from "../../../src/linux/netlink/conntrack.ts";
-import { LABEL, MAPPED_DEVICE_MARK } from "../../../src/planning/mark.ts";
+import type { TrackedFlow } from "../../../src/base/linux/netlink/conntrack.ts";
+import type { NetworkPlan } from "../../../src/plan/contract/plan.ts";
+import { LABEL, MAPPED_DEVICE_MARK } from "../../../src/plan/desired/mark.ts";
 import { link, ON_LAN, PEER_B, service } from "../support/example.ts";
 import { gatewayPlan, IN, ip, leg, OUT, stateOf } from "./example.ts";
 

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 import { REFUSAL_FAULTS } from "../../../../core/src/faults/refusals.ts";
-import { decide, type Flow, type Verdict } from "../../../src/contract/decide.ts";
-import { hostFactsOf } from "../../../src/contract/host-facts.ts";
-import { legsOf } from "../../../src/contract/legs.ts";
-import type { ExitPolicy, NetworkPlan } from "../../../src/contract/plan.ts";
 import { createFlowFilter } from "../../../src/pegasus/ends/flow-filter.ts";
 import type { OpenRequest } from "../../../src/pegasus/frames/frame.ts";
+import { decide, type Flow, type Verdict } from "../../../src/plan/contract/decide.ts";
+import { hostFactsOf } from "../../../src/plan/contract/host-facts.ts";
+import { legsOf } from "../../../src/plan/contract/legs.ts";
+import type { ExitPolicy, NetworkPlan } from "../../../src/plan/contract/plan.ts";
 import { link, ON_LAN, onLan, PEER_B, plan, routed } from "../support/example.ts";
 import { gatewayPlan, IN, ip, LINKS, leg, stateOf } from "./example.ts";
 

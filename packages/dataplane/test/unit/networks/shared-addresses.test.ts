@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SharedAddresses } from "../../../src/twins/shared-addresses.ts";
+import { SharedAddresses } from "../../../src/kernel/twins/shared-addresses.ts";
 import { gatewayPlan, ip } from "./example.ts";
 
 test("an address that has left a gateway counts as its twin's for a minute", () => {

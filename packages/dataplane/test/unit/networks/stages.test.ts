@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { REPAIR_HOOK, STAGES, STEERING_HOOK } from "../../../src/gateway/ruleset/stages.ts";
-import type { Chain } from "../../../src/nftables/nft-objects.ts";
-import { HOST_MARK, LABEL, markText, VETH_ZONE } from "../../../src/planning/mark.ts";
+import { HOST_MARK, LABEL, markText, VETH_ZONE } from "../../../src/plan/desired/mark.ts";
+import { REPAIR_HOOK, STAGES, STEERING_HOOK } from "../../../src/plan/gateway/ruleset/stages.ts";
+import type { Chain } from "../../../src/plan/nftables/nft-objects.ts";
 import { GATEWAYS, stateOfGateway } from "./gateways.ts";
 
 const PAGE = readFileSync(new URL("../../../../../docs/host-ruleset.md", import.meta.url), "utf8");

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { PROBE_EVERY_MS } from "../../../src/base/timing/twins.ts";
-import { TwinProbes } from "../../../src/twins/twin-probes.ts";
+import { TwinProbes } from "../../../src/kernel/twins/twin-probes.ts";
 import { cidr, link, routesOf } from "../support/example.ts";
 
 const FIRST = "10.1.0.2";

@@ -1,12 +1,12 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
-import { allowedRules, allowedTable } from "../../../src/gateway/allowed-rules.ts";
-import { STEERING_HOOK } from "../../../src/gateway/ruleset/stages.ts";
-import { createLog } from "../../../src/linux/log.ts";
-import { duplicationRules } from "../../../src/repair/duplicates.ts";
-import { QuickTable } from "../../../src/uplinks/quick-table.ts";
-import { steeringRules } from "../../../src/uplinks/tunnel-steering.ts";
+import { createLog } from "../../../src/base/linux/log.ts";
+import { duplicationRules } from "../../../src/paths/repair/duplicates.ts";
+import { QuickTable } from "../../../src/paths/uplinks/quick-table.ts";
+import { steeringRules } from "../../../src/paths/uplinks/tunnel-steering.ts";
+import { allowedRules, allowedTable } from "../../../src/plan/gateway/allowed-rules.ts";
+import { STEERING_HOOK } from "../../../src/plan/gateway/ruleset/stages.ts";
 import { createMemoryRunner } from "../../support/memory-runner.ts";
 import { everyTableOf, GATEWAYS_AND_RELAY } from "./every-table.ts";
 

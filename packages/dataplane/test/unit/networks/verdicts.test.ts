@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
-import { formatAddress, formatCidr } from "../../../src/addresses/cidr.ts";
+import { formatAddress, formatCidr } from "../../../src/base/addresses/cidr.ts";
 import { forFormerWorker } from "../../../src/compat/pegasus/worker-plan.ts";
-import { decide } from "../../../src/contract/decide.ts";
-import { hostFactsOf } from "../../../src/contract/host-facts.ts";
-import { legsOf } from "../../../src/contract/legs.ts";
-import type { ExitPolicy, NetworkPlan } from "../../../src/contract/plan.ts";
-import type { HostInfo } from "../../../src/planning/host-info.ts";
+import { decide } from "../../../src/plan/contract/decide.ts";
+import { hostFactsOf } from "../../../src/plan/contract/host-facts.ts";
+import { legsOf } from "../../../src/plan/contract/legs.ts";
+import type { ExitPolicy, NetworkPlan } from "../../../src/plan/contract/plan.ts";
+import type { HostInfo } from "../../../src/plan/desired/host-info.ts";
 import { link, PEER_B, route } from "../support/example.ts";
 import { gatewayPlan, IN, ip, LINKS, leg, OUT, stateOf } from "./example.ts";
 

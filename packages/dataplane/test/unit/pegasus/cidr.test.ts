@@ -9,7 +9,7 @@ import {
   parseAddress,
   parseCidr,
   parseSocketAddress,
-} from "../../../src/addresses/cidr.ts";
+} from "../../../src/base/addresses/cidr.ts";
 
 describe("an address", () => {
   test.each([

@@ -1,10 +1,10 @@
 import { faultText } from "@arctic/core/faults";
 import { expect, test } from "vitest";
-import { parseAddress } from "../../../src/addresses/cidr.ts";
-import type { ExitReport } from "../../../src/contract/exit-report.ts";
-import type { RoutedService } from "../../../src/contract/match.ts";
-import { desiredState } from "../../../src/gateway/desired-state.ts";
+import { parseAddress } from "../../../src/base/addresses/cidr.ts";
 import { ExitWatch } from "../../../src/pegasus/paths/exit-watch.ts";
+import type { ExitReport } from "../../../src/plan/contract/exit-report.ts";
+import type { RoutedService } from "../../../src/plan/contract/match.ts";
+import { desiredState } from "../../../src/plan/gateway/desired-state.ts";
 import { createMatcher } from "../../support/routes.ts";
 import { CONFIG, hostInfoFor, LINKS, link, plan, service } from "../support/example.ts";
 

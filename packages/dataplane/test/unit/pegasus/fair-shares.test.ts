@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { formatAddress, type IpAddress } from "../../../src/addresses/cidr.ts";
-import { hostFaultOf } from "../../../src/contract/inspection.ts";
+import { formatAddress, type IpAddress } from "../../../src/base/addresses/cidr.ts";
+import { excessFaults } from "../../../src/monitoring/report/excess-faults.ts";
 import { FairShares, MAX_PENDING_ATTEMPTS } from "../../../src/pegasus/shares/fair-shares.ts";
-import { excessFaults } from "../../../src/report/excess-faults.ts";
+import { hostFaultOf } from "../../../src/plan/contract/inspection.ts";
 
 const DESCRIPTORS = 8000;
 const MEMORY_BYTES = 64_000_000;

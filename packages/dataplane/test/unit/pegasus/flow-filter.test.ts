@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from "vitest";
-import { formatAddress, parseAddress, parseSocketAddress } from "../../../src/addresses/cidr.ts";
-import { forbiddenKindOf } from "../../../src/addresses/forbidden-addresses.ts";
+import { formatAddress, parseAddress, parseSocketAddress } from "../../../src/base/addresses/cidr.ts";
+import { forbiddenKindOf } from "../../../src/base/addresses/forbidden-addresses.ts";
 import type { PegasusPlan, PegasusService } from "../../../src/pegasus/contract.ts";
 import { Exit } from "../../../src/pegasus/ends/exit.ts";
 import { createFlowFilter } from "../../../src/pegasus/ends/flow-filter.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { parseAddress } from "../../../src/addresses/cidr.ts";
+import { parseAddress } from "../../../src/base/addresses/cidr.ts";
 import {
   encodeAbort,
   encodeAccept,

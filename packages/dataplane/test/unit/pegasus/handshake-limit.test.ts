@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseAddress } from "../../../src/addresses/cidr.ts";
+import { parseAddress } from "../../../src/base/addresses/cidr.ts";
 import { HandshakeLimit } from "../../../src/pegasus/link/handshake-limit.ts";
 
 /** Registers a handshake for each address in turn. Returns the indexes of the aborted handshakes. */

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
-import { parseAddress } from "../../../src/addresses/cidr.ts";
+import { parseAddress } from "../../../src/base/addresses/cidr.ts";
 import { capabilitiesOf } from "../../../src/compat/pegasus/link-capabilities.ts";
 import { MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import type { Flow } from "../../../src/pegasus/flows/flow.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { isWorthCollecting, QuietTime, staysWarm } from "../../../src/linux/memory-return.ts";
+import { isWorthCollecting, QuietTime, staysWarm } from "../../../src/base/linux/memory-return.ts";
 import type { WorkerCounts } from "../../../src/pegasus/metrics/worker-counts.ts";
 import { NO_TOTALS, totalOf, totalsAfterDeath, type WorkerTotals } from "../../../src/pegasus/metrics/worker-totals.ts";
 import { flowsAtMost } from "../../../src/pegasus/shares/descriptors.ts";

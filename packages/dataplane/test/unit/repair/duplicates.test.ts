@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { checksumOf } from "../../../src/addresses/checksum.ts";
-import { DuplicateBudget } from "../../../src/repair/duplicate-budget.ts";
-import { duplicatesOf } from "../../../src/repair/duplicates.ts";
+import { checksumOf } from "../../../src/base/addresses/checksum.ts";
+import { DuplicateBudget } from "../../../src/paths/repair/duplicate-budget.ts";
+import { duplicatesOf } from "../../../src/paths/repair/duplicates.ts";
 
 function tcpPacket(family: 4 | 6, data: Buffer) {
   const ip = Buffer.alloc(family === 4 ? 20 : 40, 7);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { LossCounter } from "../../../src/activity/loss-counter.ts";
-import { PathModel } from "../../../src/activity/path-model.ts";
-import { SparseProbes } from "../../../src/repair/sparse-probes.ts";
+import { LossCounter } from "../../../src/paths/activity/loss-counter.ts";
+import { PathModel } from "../../../src/paths/activity/path-model.ts";
+import { SparseProbes } from "../../../src/paths/repair/sparse-probes.ts";
 
 test("a retransmission that the peer receives twice is not a loss in this direction", () => {
   const counter = new LossCounter();

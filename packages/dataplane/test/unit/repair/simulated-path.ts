@@ -1,5 +1,5 @@
-import { PathModel } from "../../../src/activity/path-model.ts";
-import { RepairedPath } from "../../../src/repair/repaired-path.ts";
+import { PathModel } from "../../../src/paths/activity/path-model.ts";
+import { RepairedPath } from "../../../src/paths/repair/repaired-path.ts";
 import { randomFrom } from "../pegasus/lines/simulated-network.ts";
 
 /** Simulates one direction of a WAN path with loss repair at its sender. Virtual time advances in 1 ms steps. */

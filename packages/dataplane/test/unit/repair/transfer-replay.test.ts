@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { TransferReplay } from "../../../src/repair/transfer-replay.ts";
+import { TransferReplay } from "../../../src/paths/repair/transfer-replay.ts";
 
 const ROUND_TRIP_MS = 600;
 

@@ -1,5 +1,5 @@
 import { faultText } from "@arctic/core/faults";
-import { type ConflictInput, findingsFrom } from "../../../src/diagnose/conflict-findings.ts";
+import { type ConflictInput, findingsFrom } from "../../../src/monitoring/diagnose/conflict-findings.ts";
 import { LINKS, ROUTED, route, routesOf, service } from "./example.ts";
 
 const routes = [{ route_id: 1, priority: 0, dest_cidr: "10.71.3.0/24" }];

@@ -1,9 +1,9 @@
 import { expect } from "vitest";
-import { networkOf } from "../../../src/addresses/cidr.ts";
-import type { NetworkPlan, PlanPeer, PlanService } from "../../../src/contract/plan.ts";
-import { allocate, NO_ALLOCATIONS } from "../../../src/planning/allocation.ts";
-import type { HostConfig, HostInfo, HostRoute } from "../../../src/planning/host-info.ts";
-import { connectedNetworksOf, type HostLink } from "../../../src/planning/host-links.ts";
+import { networkOf } from "../../../src/base/addresses/cidr.ts";
+import type { NetworkPlan, PlanPeer, PlanService } from "../../../src/plan/contract/plan.ts";
+import { allocate, NO_ALLOCATIONS } from "../../../src/plan/desired/allocation.ts";
+import type { HostConfig, HostInfo, HostRoute } from "../../../src/plan/desired/host-info.ts";
+import { connectedNetworksOf, type HostLink } from "../../../src/plan/desired/host-links.ts";
 
 /**
  * An example host with two interfaces, and a plan with one routed service and one service that has its own interface.

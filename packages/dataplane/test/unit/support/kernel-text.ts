@@ -1,8 +1,8 @@
-import type { DesiredNamespace, DesiredState } from "../../../src/gateway/desired-state.ts";
-import { nftTable } from "../../../src/nftables/nft.ts";
-import type { HostLink } from "../../../src/planning/host-links.ts";
-import { argumentsOf, type Changes, changesBetween } from "../../../src/reconcile/changes.ts";
-import { NOTHING_OBSERVED, type ObservedKernel } from "../../../src/reconcile/observed.ts";
+import { argumentsOf, type Changes, changesBetween } from "../../../src/kernel/reconcile/changes.ts";
+import { NOTHING_OBSERVED, type ObservedKernel } from "../../../src/kernel/reconcile/observed.ts";
+import type { HostLink } from "../../../src/plan/desired/host-links.ts";
+import type { DesiredNamespace, DesiredState } from "../../../src/plan/gateway/desired-state.ts";
+import { nftTable } from "../../../src/plan/nftables/nft.ts";
 import { link } from "./example.ts";
 
 /** Renders a desired state as the text of the golden files. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { MOST_OFFERED } from "../../../src/planning/plain/plain-networks.ts";
+import { MOST_OFFERED } from "../../../src/plan/desired/plain/plain-networks.ts";
 import { digestOf, offerMessage, parseMessage, smallMessage } from "../../../src/tempest/probes/messages.ts";
 import { Offers } from "../../../src/tempest/probes/offers.ts";
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { parseAddress } from "../../../src/addresses/cidr.ts";
-import { overlayAddress, overlayMac, pairVni } from "../../../src/addresses/overlay.ts";
+import { parseAddress } from "../../../src/base/addresses/cidr.ts";
+import { overlayAddress, overlayMac, pairVni } from "../../../src/base/addresses/overlay.ts";
 import { PEER_A, PEER_B } from "../support/example.ts";
 
 test("an overlay address consists of 48 fixed bits and the id's 80 random ones", () => {

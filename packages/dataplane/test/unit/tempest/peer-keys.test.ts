@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import type { DesiredTunnelPeer } from "../../../src/planning/desired.ts";
+import type { DesiredTunnelPeer } from "../../../src/plan/desired/desired.ts";
 import { PeerKeys } from "../../../src/tempest/peer-keys.ts";
 import type { WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";
 import { PEER_B } from "../support/example.ts";

@@ -2,7 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { openStateDir } from "../../../src/linux/state-dir.ts";
+import { openStateDir } from "../../../src/base/linux/state-dir.ts";
 import { TunnelController } from "../../../src/tempest/tunnel-controller.ts";
 import type { Wireguard, WireguardConfig, WireguardPeerStatus } from "../../../src/tempest/wireguard.ts";
 import { plannedEndpoints, wireguardChanges } from "../../../src/tempest/wireguard-changes.ts";

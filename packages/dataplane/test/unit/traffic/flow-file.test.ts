@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
 import { expect, onTestFinished, test } from "vitest";
-import type { FlowQuery } from "../../../src/traffic/contract.ts";
-import { FlowFile } from "../../../src/traffic/flow-file.ts";
-import type { StoredFlow } from "../../../src/traffic/flow-tracker.ts";
+import type { FlowQuery } from "../../../src/monitoring/traffic/contract.ts";
+import { FlowFile } from "../../../src/monitoring/traffic/flow-file.ts";
+import type { StoredFlow } from "../../../src/monitoring/traffic/flow-tracker.ts";
 import { packed, storedFlow } from "./flows.ts";
 
 function newFile(limitBytes = 16e6): { file: FlowFile; path: string } {

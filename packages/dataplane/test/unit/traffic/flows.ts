@@ -1,7 +1,11 @@
-import { parseAddress } from "../../../src/addresses/cidr.ts";
-import { AccountedEntry, type PackedAddress, packAddress } from "../../../src/linux/netlink/conntrack-accounting.ts";
-import type { StoredFlow } from "../../../src/traffic/flow-tracker.ts";
-import type { UserFlow } from "../../../src/traffic/user-flow.ts";
+import { parseAddress } from "../../../src/base/addresses/cidr.ts";
+import {
+  AccountedEntry,
+  type PackedAddress,
+  packAddress,
+} from "../../../src/base/linux/netlink/conntrack-accounting.ts";
+import type { StoredFlow } from "../../../src/monitoring/traffic/flow-tracker.ts";
+import type { UserFlow } from "../../../src/monitoring/traffic/user-flow.ts";
 
 export function packed(text: string): PackedAddress {
   const address = parseAddress(text);

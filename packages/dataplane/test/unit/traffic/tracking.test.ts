@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { FlowLines } from "../../../src/traffic/flow-lines.ts";
-import { FlowTracker, MAX_ENDED_FLOWS } from "../../../src/traffic/flow-tracker.ts";
-import { topReport } from "../../../src/traffic/top.ts";
-import type { UserFlow } from "../../../src/traffic/user-flow.ts";
+import { FlowLines } from "../../../src/monitoring/traffic/flow-lines.ts";
+import { FlowTracker, MAX_ENDED_FLOWS } from "../../../src/monitoring/traffic/flow-tracker.ts";
+import { topReport } from "../../../src/monitoring/traffic/top.ts";
+import type { UserFlow } from "../../../src/monitoring/traffic/user-flow.ts";
 import { packed, storedFlow, userFlow } from "./flows.ts";
 
 const TIMEOUTS = { timeWaitS: 120, closeS: 10 };

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { RouteTable } from "../../../src/contract/route-table.ts";
-import { AccountedEntry } from "../../../src/linux/netlink/conntrack-accounting.ts";
-import { LABEL } from "../../../src/planning/mark.ts";
-import { FlowWatch } from "../../../src/traffic/flow-watch.ts";
-import { type UserFlow, userFlowOf } from "../../../src/traffic/user-flow.ts";
+import { AccountedEntry } from "../../../src/base/linux/netlink/conntrack-accounting.ts";
+import { FlowWatch } from "../../../src/monitoring/traffic/flow-watch.ts";
+import { type UserFlow, userFlowOf } from "../../../src/monitoring/traffic/user-flow.ts";
+import { RouteTable } from "../../../src/plan/contract/route-table.ts";
+import { LABEL } from "../../../src/plan/desired/mark.ts";
 import { packed } from "./flows.ts";
 
 const LOCAL = packed("10.1.0.5");

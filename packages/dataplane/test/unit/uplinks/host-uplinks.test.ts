@@ -1,6 +1,6 @@
 import { faultText } from "@arctic/core/faults";
 import { describe, expect, test } from "vitest";
-import { hostUplink, sourceFor } from "../../../src/uplinks/host-uplinks.ts";
+import { hostUplink, sourceFor } from "../../../src/paths/uplinks/host-uplinks.ts";
 import { link, route } from "../support/example.ts";
 
 const byDefault = (name: string, gateway: string) => ({ ...route("0.0.0.0/0", name), gateways: { [name]: gateway } });

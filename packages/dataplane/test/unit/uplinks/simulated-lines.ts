@@ -1,6 +1,6 @@
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
-import type { Probe } from "../../../src/uplinks/health.ts";
-import { UplinkSelector } from "../../../src/uplinks/selector.ts";
+import type { Probe } from "../../../src/paths/uplinks/health.ts";
+import { UplinkSelector } from "../../../src/paths/uplinks/selector.ts";
 
 export interface SimulatedLine {
   readonly name: string;

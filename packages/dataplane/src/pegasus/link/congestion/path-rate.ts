@@ -6,7 +6,7 @@
  * packets, shows that it has no more.
  */
 
-import type { KnownRate } from "../../../activity/contract.ts";
+import type { KnownRate } from "../../../base/path-reports.ts";
 
 export interface Delivery {
   readonly bytesPerMs: number;

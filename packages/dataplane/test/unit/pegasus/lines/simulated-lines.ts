@@ -1,4 +1,4 @@
-import { parseAddress } from "../../../../src/addresses/cidr.ts";
+import { parseAddress } from "../../../../src/base/addresses/cidr.ts";
 import { profileOf } from "../../../../src/base/path-profiles.ts";
 import { LINK_VERSIONS, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { PegasusUplink } from "../../../../src/pegasus/contract.ts";

@@ -1,4 +1,4 @@
-import { parseAddress } from "../../../../src/addresses/cidr.ts";
+import { parseAddress } from "../../../../src/base/addresses/cidr.ts";
 import { capabilitiesOf, LINK_VERSIONS, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Flow, FlowHandler } from "../../../../src/pegasus/flows/flow.ts";
 import { FIRST_MESSAGE_CHANNEL, roleOf } from "../../../../src/pegasus/flows/lane.ts";

@@ -2,8 +2,8 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { KnownRates } from "../../../../src/activity/known-rates.ts";
-import { openStateDir } from "../../../../src/linux/state-dir.ts";
+import { openStateDir } from "../../../../src/base/linux/state-dir.ts";
+import { KnownRates } from "../../../../src/paths/activity/known-rates.ts";
 
 const sampleOf = (fingerprint: string, localAddress: string, bytesPerMs: number) => ({
   fingerprint,

@@ -1,0 +1,146 @@
+/**
+ * Sends a ping or a SYN to a server with a client's source address. Connection tracking shows whether the reply came
+ * back to this host. A probe from the host's own address would not show whether the server has a route to the client.
+ */
+
+import { randomInt } from "node:crypto";
+import { connect } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+import { ICMPV6, PROTOCOLS } from "@arctic/core/match";
+import { checksumOf } from "../../base/addresses/checksum.ts";
+import { formatAddress, type IpAddress } from "../../base/addresses/cidr.ts";
+import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../base/linux/libc.ts";
+import type { DeleteFlows, TrackedFlow } from "../../base/linux/netlink/conntrack.ts";
+import { CLIENT_PROBES_TIMING } from "../../base/timing/diagnose.ts";
+import { TRACE_PAYLOAD } from "../../plan/desired/names.ts";
+
+/** How a server responded to a SYN. */
+export type ConnectOutcome = "accepted" | "refused" | "silent";
+
+const ADDRESS_FAMILY = { 4: 2, 6: 10 } as const;
+const IPPROTO_RAW = 255;
+
+/**
+ * Whether the server answers a ping from the client's address. The host's table drops the reply. Returns `undefined` if
+ * this host cannot send such a packet.
+ */
+export async function isEchoAnswered(
+  client: IpAddress,
+  server: IpAddress,
+  deleteFlows: DeleteFlows,
+): Promise<boolean | undefined> {
+  const id = randomInt(1, 65_536);
+  const isAnswer = ({ original, hasSeenReply }: TrackedFlow) =>
+    hasSeenReply && original.echoId === id && original.source.value === client.value;
+  return sendUntil(echoRequest(client, server, id), server, async () => (await deleteFlows(isAnswer)) > 0);
+}
+
+/**
+ * Sends a SYN from the client's address. The server's SYN-ACK is forwarded to the client, which resets it, so use this
+ * probe only for a client at this host's own site. Returns `undefined` if this host cannot send such a packet.
+ */
+export async function synOutcome(
+  client: IpAddress,
+  server: IpAddress,
+  port: number,
+  deleteFlows: DeleteFlows,
+): Promise<ConnectOutcome | undefined> {
+  // Above Linux's ephemeral ports, so that a real connection of the client seldom has the same port.
+  const sourcePort = randomInt(61_001, 65_536);
+  let outcome: ConnectOutcome = "silent";
+  const hasEnded = await sendUntil(synSegment(client, sourcePort, server, port), server, async () => {
+    // Conntrack deletes an entry at once if its first reply is a reset.
+    outcome = "refused";
+    await deleteFlows(({ original, hasSeenReply }) => {
+      const isProbe =
+        original.protocol === PROTOCOLS.tcp &&
+        original.sourcePort === sourcePort &&
+        original.port === port &&
+        original.source.value === client.value;
+      if (isProbe) outcome = hasSeenReply ? "accepted" : "silent";
+      return false;
+    });
+    return outcome !== ("silent" as ConnectOutcome);
+  });
+  return hasEnded === undefined ? undefined : outcome;
+}
+
+/** Connects from this host's own address, and closes the connection at once. */
+export function ownConnectOutcome(server: IpAddress, port: number): Promise<ConnectOutcome> {
+  const socket = connect({ host: formatAddress(server), port, timeout: CLIENT_PROBES_TIMING.connectLimitMs });
+  return new Promise<ConnectOutcome>((resolve) => {
+    socket.on("connect", () => resolve("accepted"));
+    socket.on("timeout", () => resolve("silent"));
+    socket.on("error", ({ code }: NodeJS.ErrnoException) => resolve(code === "ECONNREFUSED" ? "refused" : "silent"));
+  }).finally(() => socket.destroy());
+}
+
+/**
+ * Resends a packet until `isDone` returns true. Returns false if it never does, and `undefined` if the packet cannot be
+ * sent.
+ */
+async function sendUntil(
+  packet: Buffer,
+  server: IpAddress,
+  isDone: () => Promise<boolean>,
+): Promise<boolean | undefined> {
+  const to = socketAddress(server);
+  const fd = libc().socket(ADDRESS_FAMILY[server.family], SOCK_RAW | SOCK_CLOEXEC, IPPROTO_RAW);
+  if (fd < 0) return undefined;
+  try {
+    for (const waitMs of CLIENT_PROBES_TIMING.waitsMs) {
+      if (Number(libc().sendto(fd, packet, packet.length, 0, to, to.length)) < 0) return undefined;
+      await sleep(waitMs);
+      if (await isDone()) return true;
+    }
+    return false;
+  } finally {
+    libc().close(fd);
+  }
+}
+
+/** Builds an echo request (RFC 792 and RFC 4443). */
+function echoRequest(client: IpAddress, server: IpAddress, id: number): Buffer {
+  const isIpv4 = server.family === 4;
+  const protocol = isIpv4 ? PROTOCOLS.icmp : ICMPV6;
+  const echo = Buffer.from([isIpv4 ? 8 : 128, 0, 0, 0, id >> 8, id & 255, 0, 1, ...Buffer.from(TRACE_PAYLOAD, "hex")]);
+  echo.writeUInt16BE(checksumOf(isIpv4 ? [echo] : [pseudoHeader(client, server, protocol, echo), echo]), 2);
+  return ipPacket(client, server, protocol, echo);
+}
+
+/** Builds a SYN (RFC 9293, section 3.1). */
+function synSegment(client: IpAddress, sourcePort: number, server: IpAddress, port: number): Buffer {
+  const FIVE_WORDS_AND_SYN = 0x5002;
+  const syn = Buffer.alloc(20);
+  syn.writeUInt16BE(sourcePort, 0);
+  syn.writeUInt16BE(port, 2);
+  syn.writeUInt32BE(randomInt(2 ** 32), 4);
+  syn.writeUInt16BE(FIVE_WORDS_AND_SYN, 12);
+  syn.writeUInt16BE(65_535, 14);
+  syn.writeUInt16BE(checksumOf([pseudoHeader(client, server, PROTOCOLS.tcp, syn), syn]), 16);
+  return ipPacket(client, server, PROTOCOLS.tcp, syn);
+}
+
+/** Builds the pseudo-header for both families. Their field order differs, but that does not change the checksum. */
+function pseudoHeader(client: IpAddress, server: IpAddress, protocol: number, payload: Buffer): Buffer {
+  return Buffer.concat([bytesOf(client), bytesOf(server), Buffer.from([0, payload.length, 0, protocol])]);
+}
+
+/** Adds the IP header. For IPv4, the kernel fills in the length and the checksum. */
+function ipPacket(client: IpAddress, server: IpAddress, protocol: number, payload: Buffer): Buffer {
+  const head =
+    server.family === 4
+      ? [0x45, 0, 0, 0, 0, 0, 0, 0, 64, protocol, 0, 0]
+      : [0x60, 0, 0, 0, 0, payload.length, protocol, 64];
+  return Buffer.concat([Buffer.from(head), bytesOf(client), bytesOf(server), payload]);
+}
+
+function socketAddress(address: IpAddress): Buffer {
+  const bytes = Buffer.alloc(28);
+  bytes.writeUInt16LE(ADDRESS_FAMILY[address.family]);
+  bytesOf(address).copy(bytes, address.family === 4 ? 4 : 8);
+  return bytes;
+}
+
+const bytesOf = ({ family, value }: IpAddress): Buffer =>
+  Buffer.from(value.toString(16).padStart(family === 4 ? 8 : 32, "0"), "hex");

@@ -1,0 +1,113 @@
+import type { SiteReport } from "../../contract/gateway-report.ts";
+import type { RouteTable } from "../../contract/route-table.ts";
+import type { HostConfig, HostInfo } from "../../desired/host-info.ts";
+import { devicePortOf } from "../../desired/host-info.ts";
+import type { Ruleset } from "../../desired/ruleset.ts";
+import { joinedParts, type TableParts } from "../../nftables/nft.ts";
+import { TAKE_OPEN_CONNECTIONS } from "../../nftables/pegasus-chains.ts";
+import { replacedUdpTimeout, udpTimeoutParts } from "../../nftables/udp-timeouts.ts";
+import type { Captures } from "../routing/captures.ts";
+import type { ResolverAddresses } from "../routing/resolver-addresses.ts";
+import { lookupsFrom } from "../routing/route-lookups.ts";
+import { DEVICE_GUARD, deviceParts } from "./devices.ts";
+import { errorSourceChains } from "./error-sources.ts";
+import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
+import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
+import { lanMasqueradeStep, ownAddresses, ownNetworkParts } from "./own-networks.ts";
+import { refusedDatagramParts } from "./refused-datagrams.ts";
+import { RESOLVER_GUARD, resolverParts } from "./resolver.ts";
+import { RETURN_PATH } from "./return-path.ts";
+import { replyGuard, untrackedReturnParts } from "./service-replies.ts";
+import { bystanderExemptions, type Exemptions, step, withStages } from "./stages.ts";
+import { stunSteps, tunnelFragmentParts } from "./tunnel-port.ts";
+import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
+import { vethTrafficParts } from "./veth-traffic.ts";
+
+/**
+ * Assembles the host's nftables tables from the steps of each feature, in the order that stages.ts defines. The tables
+ * accept nothing that the host's firewall drops, and they drop packets that would leave for another site unencrypted.
+ * All functions are pure.
+ */
+
+export interface HostRuleset extends Omit<ForwardChecks, "routes"> {
+  readonly table: RouteTable;
+  readonly site: SiteReport;
+  /** The contents of the inner namespace's table. */
+  readonly inner: Ruleset;
+  readonly captures: Captures;
+  readonly hasExits: boolean;
+  readonly resolver: ResolverAddresses | undefined;
+  readonly hostInfo: HostInfo;
+  readonly config: HostConfig;
+}
+
+/** The table of a host that carries or refuses traffic. */
+export function hostTable(ruleset: HostRuleset): TableParts {
+  const { table, site, inner, captures, hasExits, hasDevices, hostInfo, config } = ruleset;
+  const { links, routes } = hostInfo;
+  const { exitPolicy } = inner;
+  const lookups = lookupsFrom(captures.routes);
+  const portForwards = inner.access?.portForwards ?? [];
+  const devicePort = hasDevices ? (devicePortOf(table, config) ?? 0) : undefined;
+  const devices = hasDevices ? { ownAddress: ownAddresses(table, links, 4)[0] } : undefined;
+  const parts: TableParts[] = [
+    { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
+    { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table, routes), ...deviceTunnelSteps(captures)] },
+    RETURN_PATH,
+    vethTrafficParts(captures, lookups, ruleset.serviceLinks),
+    forwardCheckParts({ ...ruleset, routes }),
+    { sets: [], chains: errorSourceChains({ captures, devices, logGroup: config.errorLogGroup }) },
+    { sets: [], chains: stunSteps(config) },
+    tunnelFragmentParts(config),
+    ownNetworkParts({ table, captures, links, portForwards, exitPolicy, devicePort }),
+  ];
+  if (hasExits) parts.push(UDP_ANSWERS, untrackedReturnParts(table.serviceExits, routes, captures));
+  if (inner.masqueraded.length > 0 || hasDevices) parts.push({ sets: [], chains: [lanMasqueradeStep(site)] });
+  if (config.hasInnerNamespace) parts.push(refusedDatagramParts(table, config.hostDenialLogGroup));
+  const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
+  if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));
+  if (hasDevices) parts.push(deviceParts({ table, site, links, config }));
+  if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(devicePort));
+  if (ruleset.resolver !== undefined) parts.push(resolverParts(ruleset.resolver, hasDevices));
+  if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
+  return staged(parts, config, bystanderExemptions(links));
+}
+
+/** The table of a relay that carries no traffic of its own. */
+export const relayTable = (config: HostConfig): TableParts => staged([{ sets: [], chains: stunSteps(config) }], config);
+
+/**
+ * The table that survives a firewall reload. Undefined if the host has no exits, no devices and no resolver.
+ *
+ * Only services get the answer guard, which drops answers for two minutes after a request, even if the plan changes
+ * meanwhile. Rules do not need it, because the host captures all packets to their clients.
+ */
+export function keptTable(table: RouteTable, config: HostConfig): TableParts | undefined {
+  const parts = [
+    ...(needsReturnPath(table) ? [RETURN_PATH] : []),
+    ...(table.serviceExits.length > 0 ? [ANSWER_GUARD] : []),
+    ...(table.access?.devices === undefined ? [] : [DEVICE_GUARD]),
+    ...(table.hasResolver ? [RESOLVER_GUARD] : []),
+  ];
+  return parts.length === 0 ? undefined : staged(parts, config);
+}
+
+/** Whether requests come out of the veth: requests of exits, or requests from devices to mapped addresses. */
+export const needsReturnPath = (table: RouteTable): boolean =>
+  table.legsBy("exit").length > 0 || table.mappedForDevices.length > 0;
+
+/** Keeps the open connections of former workers that run in the host's namespace. */
+const DRAINING: TableParts = { sets: [], chains: [step("former_workers", [TAKE_OPEN_CONNECTIONS])] };
+
+/**
+ * Lets WireGuard answer a device only from the address that the device dialled. When a shared address leaves this host,
+ * WireGuard sends from the host's own address. The device would roam to that address and never fail over again.
+ */
+function sharedAddressParts(devicePort = 0): TableParts {
+  return { sets: [], chains: [step("device_shared_address", [`udp sport ${devicePort} ct direction original drop`])] };
+}
+
+function staged(parts: readonly TableParts[], { tunnelPort }: HostConfig, exemptions?: Exemptions): TableParts {
+  const { sets, chains } = joinedParts(parts);
+  return { sets, chains: withStages(chains, tunnelPort, exemptions) };
+}
