@@ -15,7 +15,7 @@ import { bootstrapped, startTestAgent, type TestAgent } from "@arctic/testkit/ag
 import type { Authority } from "@arctic/testkit/agents/authority.ts";
 import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import type { Bootstrapped } from "../../packages/agent/src/api/client/index.ts";
-import { openSqliteStore } from "../../packages/agent/src/store/sqlite-store.ts";
+import { openSqliteStore } from "../../packages/agent/src/storage/store/sqlite-store.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);
 

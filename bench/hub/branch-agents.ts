@@ -2,7 +2,7 @@ import * as nodeCrypto from "node:crypto";
 import { type Crypto, cryptoFromNode, type License, type PeerId } from "@arctic/core";
 import { testConfig } from "@arctic/testkit/agents/agents.ts";
 import { createClient } from "../../packages/agent/src/api/client/index.ts";
-import { type Clock, systemClock } from "../../packages/agent/src/host/clock.ts";
+import { type Clock, systemClock } from "../../packages/agent/src/base/host/clock.ts";
 import { createAgent } from "../../packages/agent/src/index.ts";
 import { answerCommands } from "./commands.ts";
 

@@ -9,8 +9,8 @@ import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { CLIENT, type IdentityProvider } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { type Entry, layOut, rosterFrom } from "../../packages/agent/src/sign-in/people/roster.ts";
 import { SecretStore } from "../../packages/agent/src/sign-in/people/secret-store.ts";
-import { databasePath, signInPath } from "../../packages/agent/src/state/agent-files.ts";
-import { openSqliteStore } from "../../packages/agent/src/store/sqlite-store.ts";
+import { databasePath, signInPath } from "../../packages/agent/src/storage/state/agent-files.ts";
+import { openSqliteStore } from "../../packages/agent/src/storage/store/sqlite-store.ts";
 
 export const LEASE_SECONDS = 12 * 3_600;
 

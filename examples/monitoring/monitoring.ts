@@ -1,4 +1,4 @@
-import { METRICS, type Metric } from "../../packages/agent/src/metrics/table.ts";
+import { METRICS, type Metric } from "../../packages/agent/src/monitoring/metrics/table.ts";
 
 const rows = Object.entries<Metric>(METRICS);
 

@@ -32,7 +32,7 @@ describe("core", () => {
 describe("restricted APIs", () => {
   it("sockets are opened by the transports, the API's server and client, Pegasus, the control socket, the tunnel, the probes of uplinks and traces, the resolver, and a store's lock", () => {
     const places =
-      /^packages\/(agent\/src\/(transport\/|api\/http\/server\.ts)|client\/src\/http\/opening\.ts|dataplane\/src\/(pegasus\/|program\/control\/|tempest\/|paths\/uplinks\/|resolver\/responders\.ts|monitoring\/diagnose\/client-probes\.ts)|host\/src\/store\/file-lock\.ts)/;
+      /^packages\/(agent\/src\/(base\/transport\/|api\/http\/server\.ts)|client\/src\/http\/opening\.ts|dataplane\/src\/(pegasus\/|program\/control\/|tempest\/|paths\/uplinks\/|resolver\/responders\.ts|monitoring\/diagnose\/client-probes\.ts)|host\/src\/store\/file-lock\.ts)/;
     const opening =
       /import \{[^}]*\b(connect|createConnection|createServer|createSocket|Server|Socket)\b[^}]*\} from "node:(net|tls|dgram)"/;
     const opened = PACKAGES.flatMap((name) => filesUsing(name, opening));
@@ -40,7 +40,7 @@ describe("restricted APIs", () => {
   });
 
   it("the environment is read in one file of the agent", () => {
-    expect(filesUsing("agent", /process\.env/)).toEqual(["packages/agent/src/config/config.ts"]);
+    expect(filesUsing("agent", /process\.env/)).toEqual(["packages/agent/src/base/config/config.ts"]);
   });
 
   it("the environment is read in one file of the data plane and one of the command", () => {
@@ -61,7 +61,7 @@ describe("restricted APIs", () => {
 
   it("the agent's clock and timers are in host/clock.ts", () => {
     const clocks = /\bDate\.now\b|new Date\(\)|\bsetTimeout\(|\bsetInterval\(|performance\.now/;
-    expect(filesUsing("agent", clocks)).toEqual(["packages/agent/src/host/clock.ts"]);
+    expect(filesUsing("agent", clocks)).toEqual(["packages/agent/src/base/host/clock.ts"]);
   });
 
   it("private Node APIs are used only in the files that decision 1 lists", () => {

@@ -13,12 +13,12 @@ import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scri
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
-import { LinkRecorder } from "../../packages/agent/src/link-history/link-recorder.ts";
-import { LinkStore } from "../../packages/agent/src/link-history/link-store.ts";
-import { StateFile } from "../../packages/agent/src/notifications/state-file.ts";
+import { LinkRecorder } from "../../packages/agent/src/monitoring/link-history/link-recorder.ts";
+import { LinkStore } from "../../packages/agent/src/monitoring/link-history/link-store.ts";
+import { StateFile } from "../../packages/agent/src/monitoring/notifications/state-file.ts";
 import { SecretStore } from "../../packages/agent/src/sign-in/people/secret-store.ts";
-import { restore } from "../../packages/agent/src/state/restore.ts";
-import { MIGRATIONS } from "../../packages/agent/src/store/migrations.ts";
+import { restore } from "../../packages/agent/src/storage/state/restore.ts";
+import { MIGRATIONS } from "../../packages/agent/src/storage/store/migrations.ts";
 import { loginTicketFrom, sharedTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
 import { clientSecretOf, proofOf } from "../../packages/client/src/portable/ticket.ts";
 import { KnownRates } from "../../packages/dataplane/src/paths/activity/known-rates.ts";

@@ -13,7 +13,7 @@ import {
   startScriptedDataplane,
 } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
-import type { Clock } from "../../packages/agent/src/host/clock.ts";
+import type { Clock } from "../../packages/agent/src/base/host/clock.ts";
 import { type Agent, type AgentConfig, createAgent } from "../../packages/agent/src/index.ts";
 import type { PeerId } from "../../packages/core/src/index.ts";
 

@@ -2,8 +2,8 @@
 import { rmSync } from "node:fs";
 import type { Random } from "@arctic/testkit/base/random.ts";
 import type { Change } from "../../packages/agent/src/api/client/index.ts";
-import { backUp } from "../../packages/agent/src/state/backup.ts";
-import { restore } from "../../packages/agent/src/state/restore.ts";
+import { backUp } from "../../packages/agent/src/storage/state/backup.ts";
+import { restore } from "../../packages/agent/src/storage/state/restore.ts";
 import type { Result } from "./cli.ts";
 import { type Cluster, OPERATORS } from "./cluster.ts";
 import { Judge, Violation } from "./judge.ts";

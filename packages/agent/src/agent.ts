@@ -1,9 +1,9 @@
 import * as nodeCrypto from "node:crypto";
 import { type Crypto, cryptoFromNode, type Notice } from "@arctic/core";
 import { RecentLines } from "@arctic/dataplane";
-import { type AgentConfig, settingsForNextStart } from "./config/settings.ts";
-import { type Clock, systemClock } from "./host/clock.ts";
-import { createLog } from "./host/log.ts";
+import { type AgentConfig, settingsForNextStart } from "./base/config/settings.ts";
+import { type Clock, systemClock } from "./base/host/clock.ts";
+import { createLog } from "./base/host/log.ts";
 import { type AgentStatus, type RunningAgent, startRunning } from "./running-agent.ts";
 
 /** Shared by all agents in a process. */

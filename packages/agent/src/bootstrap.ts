@@ -25,10 +25,10 @@ import {
 } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
 import { Problem, problemFromRejection, throwIfRejected } from "./api/http/problem.ts";
+import { AGENT_VERSION } from "./base/host/version.ts";
 import { FEATURES } from "./compat/features.ts";
-import { AGENT_VERSION } from "./host/version.ts";
-import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./state/peer-key.ts";
-import type { Change, LocalMetadata, Store } from "./store/store.ts";
+import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./storage/state/peer-key.ts";
+import type { Change, LocalMetadata, Store } from "./storage/store/store.ts";
 
 export interface BootstrapParts {
   readonly crypto: Crypto;

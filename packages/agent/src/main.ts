@@ -1,21 +1,21 @@
 import { existsSync } from "node:fs";
 import { type Agent, createAgent } from "./agent.ts";
-import { commandFromArguments } from "./config/command-line.ts";
+import { commandFromArguments } from "./base/config/command-line.ts";
 import {
   type ConfigResult,
   configFromEnvironment,
   configFromFile,
   DEFAULT_CONFIG_PATH,
   notifySettingsFromEnvironment,
-} from "./config/config.ts";
-import { helpText } from "./config/help.ts";
-import type { AgentConfig } from "./config/settings.ts";
-import { systemClock } from "./host/clock.ts";
-import { messageOf } from "./host/log.ts";
-import { AGENT_VERSION } from "./host/version.ts";
-import { connectServiceManager, type ServiceManager } from "./sd-notify.ts";
-import { backUp } from "./state/backup.ts";
-import { restore } from "./state/restore.ts";
+} from "./base/config/config.ts";
+import { helpText } from "./base/config/help.ts";
+import type { AgentConfig } from "./base/config/settings.ts";
+import { systemClock } from "./base/host/clock.ts";
+import { messageOf } from "./base/host/log.ts";
+import { connectServiceManager, type ServiceManager } from "./base/host/sd-notify.ts";
+import { AGENT_VERSION } from "./base/host/version.ts";
+import { backUp } from "./storage/state/backup.ts";
+import { restore } from "./storage/state/restore.ts";
 
 /** The same exit codes as `arctic`: 0 done, 1 failed, 2 wrong use, 3 wrong configuration. */
 const EXIT = { failed: 1, usage: 2, configuration: 3 } as const;

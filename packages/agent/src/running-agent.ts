@@ -24,35 +24,41 @@ import { statesOfDevices } from "./api/policy/devices/device-states.ts";
 import type { ApiContext } from "./api/resources/context.ts";
 import { searchForSuccessors } from "./api/succession/search.ts";
 import { endLapsedTickets } from "./api/tickets/open-tickets.ts";
+import { ownPrivileges, postureOf } from "./base/config/posture.ts";
+import type { AgentConfig } from "./base/config/settings.ts";
+import type { Clock } from "./base/host/clock.ts";
+import type { Log } from "./base/host/log.ts";
+import { AGENT_VERSION } from "./base/host/version.ts";
+import { parseHostPort, resolvePermitted } from "./base/transport/address.ts";
+import { StaticFiles } from "./base/transport/static-files.ts";
+import { WebSocketTransport } from "./base/transport/websocket-transport.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";
-import { ownPrivileges, postureOf } from "./config/posture.ts";
-import type { AgentConfig } from "./config/settings.ts";
-import { HistoryStore } from "./history/history-store.ts";
-import type { Clock } from "./host/clock.ts";
-import type { Log } from "./host/log.ts";
-import { AGENT_VERSION } from "./host/version.ts";
-import { LinkRecorder } from "./link-history/link-recorder.ts";
-import { LinkStore } from "./link-history/link-store.ts";
-import { HashWatch } from "./metrics/hash-watch.ts";
-import { LoopWatch } from "./metrics/loop-delay.ts";
-import { createMeters } from "./metrics/meters.ts";
-import { interfaceAddresses, interfaceNetworks } from "./network/own-addresses.ts";
-import { Notifier } from "./notifications/notifier.ts";
+import { interfaceAddresses, interfaceNetworks } from "./gateway/network/own-addresses.ts";
+import { LinkRecorder } from "./monitoring/link-history/link-recorder.ts";
+import { LinkStore } from "./monitoring/link-history/link-store.ts";
+import { HashWatch } from "./monitoring/metrics/hash-watch.ts";
+import { LoopWatch } from "./monitoring/metrics/loop-delay.ts";
+import { createMeters } from "./monitoring/metrics/meters.ts";
+import { Notifier } from "./monitoring/notifications/notifier.ts";
 import { followDataLinks } from "./peer/data-links.ts";
 import { LocalPeer } from "./peer/local-peer.ts";
 import { followPartners } from "./peer/partner-server.ts";
 import { shareWatchOfPaths } from "./peer/quiet-paths.ts";
 import { SignInService } from "./sign-in/service/sign-in-service.ts";
-import { historyPath, linkHistoryPath, notificationsPath, signInPath, ticketsPath } from "./state/agent-files.ts";
-import { IntegrityScan } from "./state/integrity-scan.ts";
-import { loadLicenseRoots } from "./state/license-roots.ts";
-import { openState } from "./state/open-state.ts";
-import { Tickets } from "./state/tickets.ts";
-import { createJournalingStore } from "./store/idempotency-journal.ts";
-import type { LocalMetadata } from "./store/store.ts";
-import { parseHostPort, resolvePermitted } from "./transport/address.ts";
-import { StaticFiles } from "./transport/static-files.ts";
-import { WebSocketTransport } from "./transport/websocket-transport.ts";
+import { HistoryStore } from "./storage/history/history-store.ts";
+import {
+  historyPath,
+  linkHistoryPath,
+  notificationsPath,
+  signInPath,
+  ticketsPath,
+} from "./storage/state/agent-files.ts";
+import { IntegrityScan } from "./storage/state/integrity-scan.ts";
+import { loadLicenseRoots } from "./storage/state/license-roots.ts";
+import { openState } from "./storage/state/open-state.ts";
+import { Tickets } from "./storage/state/tickets.ts";
+import { createJournalingStore } from "./storage/store/idempotency-journal.ts";
+import type { LocalMetadata } from "./storage/store/store.ts";
 
 export interface Dependencies {
   readonly clock: Clock;

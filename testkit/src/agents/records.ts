@@ -18,7 +18,7 @@ import {
   type SignedRecord,
   ulidOf,
 } from "@arctic/core";
-import type { LocalMetadata } from "../../../packages/agent/src/store/store.ts";
+import type { LocalMetadata } from "../../../packages/agent/src/storage/store/store.ts";
 
 /** Signed records for tests that need no cluster. */
 export const crypto = cryptoFromNode(nodeCrypto);

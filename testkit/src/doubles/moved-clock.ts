@@ -1,4 +1,4 @@
-import type { Clock } from "../../../packages/agent/src/host/clock.ts";
+import type { Clock } from "../../../packages/agent/src/base/host/clock.ts";
 
 /** A clock that stands still until a test moves it. */
 export interface MovedClock extends Clock {

@@ -1,9 +1,9 @@
 import type { PeerId } from "@arctic/core";
-import type { Reading } from "../../../packages/agent/src/link-history/batcher.ts";
-import { LinkRecorder } from "../../../packages/agent/src/link-history/link-recorder.ts";
-import { LinkStore } from "../../../packages/agent/src/link-history/link-store.ts";
-import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../packages/agent/src/link-history/measurements.ts";
-import { linkHistoryPath } from "../../../packages/agent/src/state/agent-files.ts";
+import type { Reading } from "../../../packages/agent/src/monitoring/link-history/batcher.ts";
+import { LinkRecorder } from "../../../packages/agent/src/monitoring/link-history/link-recorder.ts";
+import { LinkStore } from "../../../packages/agent/src/monitoring/link-history/link-store.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../packages/agent/src/monitoring/link-history/measurements.ts";
+import { linkHistoryPath } from "../../../packages/agent/src/storage/state/agent-files.ts";
 import { createMovedClock } from "./moved-clock.ts";
 import { silentLog } from "./silent-log.ts";
 

@@ -1,4 +1,4 @@
-import type { Log } from "../../../packages/agent/src/host/log.ts";
+import type { Log } from "../../../packages/agent/src/base/host/log.ts";
 
 export const silentLog: Log = {
   debug: () => undefined,

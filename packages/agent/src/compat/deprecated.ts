@@ -1,5 +1,5 @@
 /** Keeps the names that version 0.1 exported. */
-import { SETTINGS as PRESENT_SETTINGS, type Setting as PresentSetting } from "../config/settings.ts";
+import { SETTINGS as PRESENT_SETTINGS, type Setting as PresentSetting } from "../base/config/settings.ts";
 
 export interface Setting extends PresentSetting {
   /** @deprecated Use `appliesAt`. */

@@ -22,7 +22,7 @@ import {
   type SignedRecord,
   ulidOf,
 } from "@arctic/core";
-import type { LocalMetadata } from "../store/store.ts";
+import type { LocalMetadata } from "../storage/store/store.ts";
 import type { StandsFor } from "./old-clients.ts";
 
 /** True from the first start with the data of 0.1 until an operator has founded the cluster again. */

@@ -8,7 +8,7 @@ import {
   type LicenseRoot,
   type Now,
 } from "@arctic/core";
-import type { LocalMetadata, Snapshot } from "../store/store.ts";
+import type { LocalMetadata, Snapshot } from "../storage/store/store.ts";
 import { REPORT_KINDS } from "./gateway-record.ts";
 
 export interface NodeOptions {

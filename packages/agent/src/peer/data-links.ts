@@ -1,8 +1,8 @@
 /** Tells core what the data plane's links show about the paths to other peers. */
 
 import type { PeerId } from "@arctic/core";
-import type { Clock } from "../host/clock.ts";
-import { LinkHints, type PeerLinks } from "../network/link-hints.ts";
+import type { Clock } from "../base/host/clock.ts";
+import { LinkHints, type PeerLinks } from "../gateway/network/link-hints.ts";
 import type { LocalPeer } from "./local-peer.ts";
 import { hasMeteredPath } from "./quiet-paths.ts";
 import { isDown } from "./state-report.ts";

@@ -4,7 +4,7 @@ import { capabilitiesOf, SESSION_CLAIMS } from "@arctic/core/access";
 import { ENROLMENT_RECORDS, ENROLMENTS } from "@arctic/core/internal";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane";
 import type * as z from "zod";
-import { GATEWAY_REPORT } from "../names/gateway-hosts.ts";
+import { GATEWAY_REPORT } from "../gateway/names/gateway-hosts.ts";
 import type { RecordOwner } from "./own-record.ts";
 import { isDown, MAX_REPORT_BYTES, stateReportKind } from "./state-report.ts";
 

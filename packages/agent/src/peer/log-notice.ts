@@ -1,5 +1,5 @@
 import { type Notice, recordKey } from "@arctic/core";
-import type { Log } from "../host/log.ts";
+import type { Log } from "../base/host/log.ts";
 
 /** Logs a notice from core if it is of interest to operators. */
 export function logNotice(log: Log, notice: Notice): void {

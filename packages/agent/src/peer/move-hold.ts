@@ -2,7 +2,7 @@
  * Keeps a gateway's plan and device key unchanged while its cluster merges into another one. A peer that has just moved
  * knows no networks, devices or failovers, so it would interrupt all traffic and discard its failover's key.
  */
-import type { Clock } from "../host/clock.ts";
+import type { Clock } from "../base/host/clock.ts";
 
 /** Bounds the time during which a removal in the new cluster does not reach this host's data plane. */
 const HOLD_LIMIT_MS = 60_000;

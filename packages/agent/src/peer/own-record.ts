@@ -11,14 +11,14 @@ import {
 import { capabilitiesOf, type Policy } from "@arctic/core/access";
 import type { StoreError } from "@arctic/core/host";
 import type { DataplaneIdentity } from "@arctic/dataplane";
+import type { Clock } from "../base/host/clock.ts";
+import type { Log } from "../base/host/log.ts";
+import { AGENT_VERSION } from "../base/host/version.ts";
 import { featuresWith } from "../compat/features.ts";
-import { announcedKeysOf, type KeysToAnnounce } from "../failover/gateway-keys.ts";
-import type { Clock } from "../host/clock.ts";
-import type { Log } from "../host/log.ts";
-import { AGENT_VERSION } from "../host/version.ts";
-import type { DeviceService } from "../network/device-files.ts";
-import { withObservedHosts } from "../network/own-addresses.ts";
-import type { LocalMetadata } from "../store/store.ts";
+import { announcedKeysOf, type KeysToAnnounce } from "../gateway/failover/gateway-keys.ts";
+import type { DeviceService } from "../gateway/network/device-files.ts";
+import { withObservedHosts } from "../gateway/network/own-addresses.ts";
+import type { LocalMetadata } from "../storage/store/store.ts";
 
 /** The part of `LocalPeer` that the updater uses. */
 export interface RecordOwner {

@@ -5,13 +5,13 @@
 
 import type { PeerId } from "@arctic/core";
 import type { Failover } from "@arctic/core/access";
+import type { Log } from "../base/host/log.ts";
+import { parsedCall } from "../base/transport/call-text.ts";
 import { capabilitiesOfDataplane } from "../compat/dataplane.ts";
-import { announcedKeysOf, keySourceOf, settingsFor } from "../failover/gateway-keys.ts";
-import type { Log } from "../host/log.ts";
-import { deviceServiceOf } from "../network/device-files.ts";
-import type { ServerSettings } from "../store/store.ts";
-import { serverSettingsSchema } from "../store/store.ts";
-import { parsedCall } from "../transport/call-text.ts";
+import { announcedKeysOf, keySourceOf, settingsFor } from "../gateway/failover/gateway-keys.ts";
+import { deviceServiceOf } from "../gateway/network/device-files.ts";
+import type { ServerSettings } from "../storage/store/store.ts";
+import { serverSettingsSchema } from "../storage/store/store.ts";
 import type { LocalPeer } from "./local-peer.ts";
 
 const QUESTION = JSON.stringify({ question: "imported_server" });

@@ -1,5 +1,5 @@
 import type { PeerId, Rejection } from "@arctic/core";
-import type { Clock } from "../host/clock.ts";
+import type { Clock } from "../base/host/clock.ts";
 
 /** How a call to another peer ended. */
 export type CallOutcome =

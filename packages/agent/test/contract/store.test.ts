@@ -17,9 +17,9 @@ import { recordKey } from "@arctic/core";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { metadataOf, newIdentity, recordOf } from "@arctic/testkit/agents/records.ts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { MIGRATIONS, migrate } from "../../src/store/migrations.ts";
-import { openSqliteStore } from "../../src/store/sqlite-store.ts";
-import type { Store } from "../../src/store/store.ts";
+import { MIGRATIONS, migrate } from "../../src/storage/store/migrations.ts";
+import { openSqliteStore } from "../../src/storage/store/sqlite-store.ts";
+import type { Store } from "../../src/storage/store/store.ts";
 import { createMemoryStore } from "../helpers/doubles/memory-store.ts";
 
 interface Case {

@@ -7,8 +7,8 @@ import { until } from "@arctic/testkit/agents/agents.ts";
 import { crypto, customerId, newIdentity } from "@arctic/testkit/agents/records.ts";
 import { describeTransport, type Station } from "@arctic/testkit/contracts/transport-contract.ts";
 import { describe, expect, it } from "vitest";
-import { systemClock } from "../../src/host/clock.ts";
-import { WebSocketTransport } from "../../src/transport/websocket-transport.ts";
+import { systemClock } from "../../src/base/host/clock.ts";
+import { WebSocketTransport } from "../../src/base/transport/websocket-transport.ts";
 import { createMemoryNetwork } from "../helpers/doubles/memory-transport.ts";
 
 let links = 0;

@@ -10,8 +10,8 @@ import {
 import { Driver, type DriverOptions } from "@arctic/core/host";
 import { crypto, foundedFor, newOperator } from "@arctic/testkit/agents/records.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
-import { systemClock } from "../../src/host/clock.ts";
-import type { Snapshot, Store } from "../../src/store/store.ts";
+import { systemClock } from "../../src/base/host/clock.ts";
+import type { Snapshot, Store } from "../../src/storage/store/store.ts";
 
 export interface BareDriverParts
   extends Pick<DriverOptions, "transport">,

@@ -18,11 +18,11 @@ import { crypto, recordOf } from "@arctic/testkit/agents/records.ts";
 import { stolenPeerKey } from "@arctic/testkit/agents/tokens.ts";
 import type { Client } from "../../src/api/client/index.ts";
 import type { RelayedRequest } from "../../src/api/relaying/relay.ts";
-import { systemClock } from "../../src/host/clock.ts";
-import { databasePath } from "../../src/state/agent-files.ts";
-import { openSqliteStore } from "../../src/store/sqlite-store.ts";
-import type { Snapshot } from "../../src/store/store.ts";
-import { type Transport, WebSocketTransport } from "../../src/transport/websocket-transport.ts";
+import { systemClock } from "../../src/base/host/clock.ts";
+import { type Transport, WebSocketTransport } from "../../src/base/transport/websocket-transport.ts";
+import { databasePath } from "../../src/storage/state/agent-files.ts";
+import { openSqliteStore } from "../../src/storage/store/sqlite-store.ts";
+import type { Snapshot } from "../../src/storage/store/store.ts";
 import { bareDriver } from "./bare-driver.ts";
 import { createMemoryStore } from "./doubles/memory-store.ts";
 

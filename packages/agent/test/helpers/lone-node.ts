@@ -1,7 +1,7 @@
 import type { Decider, Input, LicenseTerms, Millis, SignedRecord } from "@arctic/core";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { crypto, foundedFor, newIdentity, newOperator } from "@arctic/testkit/agents/records.ts";
-import { systemClock } from "../../src/host/clock.ts";
+import { systemClock } from "../../src/base/host/clock.ts";
 import type { LocalPeer } from "../../src/peer/local-peer.ts";
 import { bareDriver } from "./bare-driver.ts";
 import { createMemoryStore } from "./doubles/memory-store.ts";

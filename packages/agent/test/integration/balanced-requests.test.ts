@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Client, createClient } from "../../src/api/client/index.ts";
-import { type Clock, systemClock } from "../../src/host/clock.ts";
+import { type Clock, systemClock } from "../../src/base/host/clock.ts";
 
 describe("requests that alternate between three agents", () => {
   let cluster: TestCluster;

@@ -4,7 +4,7 @@ import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { type Bootstrapped, type Client, createClient } from "../../src/api/client/index.ts";
-import { type Clock, systemClock } from "../../src/host/clock.ts";
+import { type Clock, systemClock } from "../../src/base/host/clock.ts";
 import { loneAgent } from "../helpers/lone-agent.ts";
 
 const HOUR_MS = 3_600_000;

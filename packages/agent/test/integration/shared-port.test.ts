@@ -6,7 +6,7 @@ import { createTlsIdentity } from "@arctic/dataplane";
 import { afterEach, expect, it } from "vitest";
 import { offeredProtocols } from "../../src/api/http/client-hello.ts";
 import { startApiServer } from "../../src/api/http/server.ts";
-import { systemClock } from "../../src/host/clock.ts";
+import { systemClock } from "../../src/base/host/clock.ts";
 
 const LINK = "arctic-pegasus/2";
 const agentTls = createTlsIdentity();

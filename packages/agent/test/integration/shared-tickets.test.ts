@@ -14,7 +14,7 @@ import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/l
 import { crypto, newIdentity } from "@arctic/testkit/agents/records.ts";
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
 import type { Client } from "../../src/api/client/index.ts";
-import { systemClock } from "../../src/host/clock.ts";
+import { systemClock } from "../../src/base/host/clock.ts";
 import { startBareMember } from "../helpers/bare-member.ts";
 
 const HOUR_MS = 3_600_000;

@@ -6,7 +6,7 @@ import { expect, it, onTestFinished } from "vitest";
 const LINE = { roundTripMs: 400, lossPercent: 0, downMbit: 10, upMbit: 10, queueMs: 100 };
 const SERVER = `require("node:http").createServer((_, reply) => reply.end()).listen(80, () => console.log("listening"))`;
 const CLIENT = `import { get } from "node:http";
-  import { sendRequest } from "${new URL("../../src/transport/outgoing-http.ts", import.meta.url)}";
+  import { sendRequest } from "${new URL("../../src/base/transport/outgoing-http.ts", import.meta.url)}";
   const url = new URL("http://chat.test/");
   const byDefault = await new Promise((end) => get(url, (reply) => end(reply.statusCode)).on("error", () => end("failed")));
   const reply = await sendRequest(url, { method: "GET", headers: {} });

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { isPermitted } from "../../src/transport/address.ts";
+import { isPermitted } from "../../src/base/transport/address.ts";
 
 it("an agent dials no address that an exit refuses, except loopback if that is allowed", () => {
   const metadata = [

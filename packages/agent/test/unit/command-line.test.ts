@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { commandFromArguments } from "../../src/config/command-line.ts";
+import { commandFromArguments } from "../../src/base/config/command-line.ts";
 
 describe("the command line of arctic-agent", () => {
   it.each([

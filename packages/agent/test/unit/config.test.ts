@@ -2,9 +2,9 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { configFromEnvironment, configFromFile, notifySettingsFromEnvironment } from "../../src/config/config.ts";
-import { helpText } from "../../src/config/help.ts";
-import { fileKeyOf, SETTINGS, settingsForNextStart } from "../../src/config/settings.ts";
+import { configFromEnvironment, configFromFile, notifySettingsFromEnvironment } from "../../src/base/config/config.ts";
+import { helpText } from "../../src/base/config/help.ts";
+import { fileKeyOf, SETTINGS, settingsForNextStart } from "../../src/base/config/settings.ts";
 
 describe("the configuration", () => {
   it("has a value for everything without an environment", () => {

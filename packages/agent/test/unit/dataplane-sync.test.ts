@@ -4,8 +4,8 @@ import type { DataplaneIdentity, NetworkPlan, Observation } from "@arctic/datapl
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, test } from "vitest";
-import type { DataplaneLink } from "../../src/network/dataplane-link.ts";
-import { DataplaneSync } from "../../src/network/dataplane-sync.ts";
+import type { DataplaneLink } from "../../src/gateway/network/dataplane-link.ts";
+import { DataplaneSync } from "../../src/gateway/network/dataplane-sync.ts";
 import { updatedPeerBody } from "../../src/peer/own-record.ts";
 
 const identityWith = (publicKey: string): DataplaneIdentity => ({

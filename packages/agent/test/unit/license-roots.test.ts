@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { describeUnlessMissing, missingForUser } from "@arctic/testkit/base/needs.ts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { loadLicenseRoots } from "../../src/state/license-roots.ts";
+import { loadLicenseRoots } from "../../src/storage/state/license-roots.ts";
 
 describe("the file of license roots", () => {
   let authority: Authority;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { createLog, type LogOptions } from "../../src/host/log.ts";
+import { createLog, type LogOptions } from "../../src/base/host/log.ts";
 
 /** Secrets that are well-formed but clearly fake. */
 const SECRET = `sec_${"notARealSecret".repeat(4)}`;

@@ -1,6 +1,6 @@
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { expect, it } from "vitest";
-import { createMeters } from "../../src/metrics/meters.ts";
+import { createMeters } from "../../src/monitoring/metrics/meters.ts";
 import { parseMetrics } from "../helpers/prometheus.ts";
 
 it("counts the signatures that are made, and those that are checked by their outcome", async () => {

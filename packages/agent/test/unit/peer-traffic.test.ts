@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { PeerTrafficMeter } from "../../src/network/peer-traffic.ts";
+import { PeerTrafficMeter } from "../../src/gateway/network/peer-traffic.ts";
 
 type Role = "entry" | "exit";
 type Counters = Record<string, readonly [role: Role, tcpFromClients: number, udpToClients: number]>;

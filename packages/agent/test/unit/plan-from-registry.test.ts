@@ -4,7 +4,7 @@ import { networkPlanSchema } from "@arctic/dataplane";
 import { newClusterId, newIdentity, recordOf } from "@arctic/testkit/agents/records.ts";
 import { describe, expect, it } from "vitest";
 import { capabilitiesOfDataplane, supportedPlan } from "../../src/compat/dataplane.ts";
-import { type PlanSource, planFromRegistry } from "../../src/network/plan-from-registry.ts";
+import { type PlanSource, planFromRegistry } from "../../src/gateway/network/plan-from-registry.ts";
 
 const DATAPLANE_0_4 = capabilitiesOfDataplane({});
 

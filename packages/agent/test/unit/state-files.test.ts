@@ -13,9 +13,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { createSecretFile, prepareStateDir, replaceSecretFile } from "../../src/host/secret-file.ts";
-import { loadIdentity, preparePeerKey } from "../../src/state/peer-key.ts";
-import { openDatabaseFile } from "../../src/store/database-file.ts";
+import { createSecretFile, prepareStateDir, replaceSecretFile } from "../../src/base/host/secret-file.ts";
+import { loadIdentity, preparePeerKey } from "../../src/storage/state/peer-key.ts";
+import { openDatabaseFile } from "../../src/storage/store/database-file.ts";
 
 describe("the files of an agent's state", () => {
   let directory = "";

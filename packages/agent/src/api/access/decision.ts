@@ -10,8 +10,8 @@ import {
   type SignedRecord,
   subjectOf,
 } from "@arctic/core";
+import type { Clock } from "../../base/host/clock.ts";
 import { STAND_IN_CANNOT_DECIDE } from "../../compat/old-clients.ts";
-import type { Clock } from "../../host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RequestHeaders } from "../http/message.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";

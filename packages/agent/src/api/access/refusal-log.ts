@@ -1,5 +1,5 @@
-import type { Clock } from "../../host/clock.ts";
-import type { Log } from "../../host/log.ts";
+import type { Clock } from "../../base/host/clock.ts";
+import type { Log } from "../../base/host/log.ts";
 
 const LINE_EVERY_MS = 1_000;
 

@@ -21,7 +21,7 @@ import {
   reservedAddresses,
   written,
 } from "@arctic/planner";
-import { deviceServiceOf } from "../../network/device-files.ts";
+import { deviceServiceOf } from "../../gateway/network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { membersOf } from "../../peer/policy/empty-draft.ts";
 import { clientNames } from "../access/client-names.ts";

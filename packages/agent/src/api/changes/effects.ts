@@ -19,11 +19,11 @@ import {
   stepsOfChanges,
 } from "@arctic/planner";
 import { refusalsOfOldGateways } from "../../compat/peers/old-peers.ts";
-import { freshFilesOf } from "../../devices/fresh-file.ts";
-import { memoized } from "../../devices/memoized.ts";
-import { outdatedReasons } from "../../devices/outdated.ts";
-import { gatewaysIn } from "../../network/plan-from-registry.ts";
-import { listsOf } from "../../network/policy-cache.ts";
+import { freshFilesOf } from "../../gateway/devices/fresh-file.ts";
+import { memoized } from "../../gateway/devices/memoized.ts";
+import { outdatedReasons } from "../../gateway/devices/outdated.ts";
+import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
+import { listsOf } from "../../gateway/network/policy-cache.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { emptyDraft } from "../../peer/policy/empty-draft.ts";
 import { fileSourceOf } from "../../peer/policy/file-source.ts";

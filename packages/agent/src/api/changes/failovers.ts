@@ -5,7 +5,7 @@ import type { PeerId } from "@arctic/core";
 import { type Device, type Failover, failoverOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { untouched } from "@arctic/planner";
-import { announcedKeysOf } from "../../failover/gateway-keys.ts";
+import { announcedKeysOf } from "../../gateway/failover/gateway-keys.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { needsWrite } from "../access/enact.ts";
 import { Problem } from "../http/problem.ts";

@@ -6,7 +6,7 @@ import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/acc
 import { DELEGATION, isResumingBatch } from "@arctic/core/internal";
 import { type Draft, type Edit, inheritedRules, mistakesIn, untouched } from "@arctic/planner";
 import { isSignedWithout, signsSuspensions } from "../../compat/old-callers.ts";
-import { gatewaysIn } from "../../network/plan-from-registry.ts";
+import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import { emptyDraft } from "../../peer/policy/empty-draft.ts";
 import { needsWrite } from "../access/enact.ts";
 import { checkConditions } from "../http/conditions.ts";

@@ -14,7 +14,7 @@ import type { Rule } from "@arctic/core/access";
 import { policySubjectOf, SUSPENDED_EXPIRY, withNames } from "@arctic/core/access";
 import type { State, Step } from "@arctic/planner";
 import { accessIn, batchFrom, grantsAccess, recordSubjectOf, resourceOf, settingsOfDelegation } from "@arctic/planner";
-import { memoized } from "../../devices/memoized.ts";
+import { memoized } from "../../gateway/devices/memoized.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 

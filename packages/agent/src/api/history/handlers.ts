@@ -1,7 +1,7 @@
 import type { History } from "@arctic/client/schema";
 import { includesScope, isId, type PeerId, rfc3339FromMs } from "@arctic/core";
-import type { HistoryStore, Position } from "../../history/history-store.ts";
-import { messageOf } from "../../host/log.ts";
+import { messageOf } from "../../base/host/log.ts";
+import type { HistoryStore, Position } from "../../storage/history/history-store.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, relayTo, reply } from "../resources/context.ts";
 import { ENROLMENT_TYPES } from "./people.ts";

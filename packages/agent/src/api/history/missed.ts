@@ -2,7 +2,7 @@
 
 import { LIMITS, type Millis, type SignedRecord, versionAt } from "@arctic/core";
 import { type Policy, policySubjectOf } from "@arctic/core/access";
-import type { Gap } from "../../history/history-store.ts";
+import type { Gap } from "../../storage/history/history-store.ts";
 
 /**
  * Returns the gaps that these records reveal. A record that is already superseded when it arrives never shows as a

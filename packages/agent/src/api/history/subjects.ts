@@ -5,7 +5,7 @@ import { compact } from "@arctic/client/schema";
 import type { ClientId, LiveRecord, PeerBody, Scope, SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Policy } from "@arctic/core/access";
 import { knownDevicesOf, RESOURCE_TYPES, subjectsIn } from "@arctic/planner";
-import { listsOf } from "../../network/policy-cache.ts";
+import { listsOf } from "../../gateway/network/policy-cache.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";
 import { credentialsOf } from "../access/client-names.ts";

@@ -10,9 +10,9 @@ import { type AddressInfo, connect, createServer as createTcpServer, type Socket
 import type { Duplex } from "node:stream";
 import type { TlsIdentity } from "@arctic/dataplane";
 import { loadSegmentSize } from "@arctic/dataplane/internal";
-import type { Clock } from "../../host/clock.ts";
-import { isLoopback, plainAddress } from "../../transport/address.ts";
-import { type CountedConnection, connectionToEvict, sourceOf } from "../../transport/connection-limit.ts";
+import type { Clock } from "../../base/host/clock.ts";
+import { isLoopback, plainAddress } from "../../base/transport/address.ts";
+import { type CountedConnection, connectionToEvict, sourceOf } from "../../base/transport/connection-limit.ts";
 import { firstRecordBytes, offeredProtocols } from "./client-hello.ts";
 
 export interface ServerOptions {

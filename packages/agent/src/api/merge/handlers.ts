@@ -5,8 +5,8 @@ import { admitPeer, bytesFromBase64url, type SignedRecord, ulidOf } from "@arcti
 import { policySubjectOf } from "@arctic/core/access";
 import { isSignedWith } from "@arctic/core/internal";
 import { batchFrom } from "@arctic/planner";
+import { parseHostPort } from "../../base/transport/address.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { parseHostPort } from "../../transport/address.ts";
 import { issuedFileOf } from "../changes/devices.ts";
 import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";

@@ -7,8 +7,8 @@ import { type Millis, type PeerId, versionAt } from "@arctic/core";
 import { type Access, contains, deviceVersionsIn, type Site } from "@arctic/core/access";
 import { type Cidr, formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "@arctic/core/cidr";
 import { blockedDevicesOf } from "@arctic/planner";
-import type { HistoryStore } from "../../history/history-store.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { HistoryStore } from "../../storage/history/history-store.ts";
 
 /** A device had this address from the time `since` on. */
 export interface DeviceAddress {

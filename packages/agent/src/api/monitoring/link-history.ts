@@ -1,6 +1,6 @@
 import { rfc3339FromMs } from "@arctic/core";
-import { messageOf } from "../../host/log.ts";
-import { DAY_MS } from "../../link-history/measurements.ts";
+import { messageOf } from "../../base/host/log.ts";
+import { DAY_MS } from "../../monitoring/link-history/measurements.ts";
 import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 

@@ -1,5 +1,5 @@
 import { faultText } from "@arctic/core/faults";
-import type { NotifierSource } from "../../notifications/notifier.ts";
+import type { NotifierSource } from "../../monitoring/notifications/notifier.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import { type ApiContext, type Handlers, reply } from "../resources/context.ts";

@@ -3,9 +3,9 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Policy } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
-import { needsResolvers } from "../../names/plan-resolver.ts";
+import { needsResolvers } from "../../gateway/names/plan-resolver.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { LocalMetadata } from "../../store/store.ts";
+import type { LocalMetadata } from "../../storage/store/store.ts";
 import type { Handlers } from "../resources/context.ts";
 import { reply } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";

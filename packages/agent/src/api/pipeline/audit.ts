@@ -1,4 +1,4 @@
-import type { Log } from "../../host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import { type Caller, callerName } from "../access/token.ts";
 import type { RequestOrigin } from "../http/message.ts";
 import type { Route } from "./router.ts";

@@ -2,9 +2,9 @@ import { hideSecrets } from "@arctic/client/portable";
 import { requestDigest } from "@arctic/client/signing";
 import type { Millis } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
-import type { Clock } from "../../host/clock.ts";
-import type { JournalEntry, JournalingStore } from "../../store/idempotency-journal.ts";
-import type { Change, StoredOutcome } from "../../store/store.ts";
+import type { Clock } from "../../base/host/clock.ts";
+import type { JournalEntry, JournalingStore } from "../../storage/store/idempotency-journal.ts";
+import type { Change, StoredOutcome } from "../../storage/store/store.ts";
 import type { Answer, RequestHeaders } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";
 

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { TLSSocket } from "node:tls";
 import { LIMITS, type PeerId, parseJson } from "@arctic/core";
 import type * as z from "zod";
-import { isLoopback, plainAddress } from "../../transport/address.ts";
+import { isLoopback, plainAddress } from "../../base/transport/address.ts";
 import { DECISION_HEADER } from "../access/decision.ts";
 import { JSON_TYPE, type RequestHeaders, type RequestOrigin } from "../http/message.ts";
 import { Problem, problemFromIssues } from "../http/problem.ts";

@@ -4,7 +4,7 @@ import type { ServiceId } from "@arctic/core";
 import { rfc3339FromMs } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Approval } from "@arctic/core/access";
 import { delegatedGroups } from "@arctic/core/internal";
-import { isApproved } from "../../network/plan-from-registry.ts";
+import { isApproved } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";
 import { enact, needsWrite, type Signing } from "../access/enact.ts";

@@ -3,7 +3,7 @@
 import type { Failover } from "@arctic/client/schema";
 import type { Authored, Failover as FailoverValue } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
-import { announcedKeysOf } from "../../failover/gateway-keys.ts";
+import { announcedKeysOf } from "../../gateway/failover/gateway-keys.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { etagFor, existing } from "../changes/items.ts";
 import { announcementsFor } from "../changes/plan.ts";

@@ -5,7 +5,7 @@ import { formatAddress, isInCidr, parseAddress } from "@arctic/core/cidr";
 import type { Lookup as Answer } from "@arctic/dataplane";
 import { fittingAddresses, forwardersOf, located, mappingOffsetOf } from "@arctic/planner";
 import { isUnknownCall } from "../../compat/dataplane.ts";
-import { addressSeenFrom, needsResolvers } from "../../names/plan-resolver.ts";
+import { addressSeenFrom, needsResolvers } from "../../gateway/names/plan-resolver.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Call } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";

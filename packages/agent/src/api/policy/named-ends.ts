@@ -11,9 +11,9 @@ import { formatAddress, isInCidr, parseAddress, parseCidr } from "@arctic/core/c
 import { fault, faultText } from "@arctic/core/faults";
 import { withoutClusterDomain } from "@arctic/core/internal";
 import { knownDevicesOf, located } from "@arctic/planner";
-import { type NameRecord, nameRecordsOf, needsResolvers } from "../../names/plan-resolver.ts";
-import { gatewaysIn } from "../../network/plan-from-registry.ts";
-import { type HostClass, hostClassesOf } from "../../overview/host-classes.ts";
+import { type NameRecord, nameRecordsOf, needsResolvers } from "../../gateway/names/plan-resolver.ts";
+import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
+import { type HostClass, hostClassesOf } from "../../monitoring/overview/host-classes.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";
 import { Problem } from "../http/problem.ts";

@@ -6,8 +6,8 @@ import type { Authored, ForwardedDomain, Gateways, NamedServer, Policy } from "@
 import { formatAddress } from "@arctic/core/cidr";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { addressesByGateway, faultsOfDomain, gatewayIdsOf } from "@arctic/planner";
-import { addressSeenFrom, hasNames, nameRecordsOf, needsResolvers } from "../../names/plan-resolver.ts";
-import { gatewaysIn } from "../../network/plan-from-registry.ts";
+import { addressSeenFrom, hasNames, nameRecordsOf, needsResolvers } from "../../gateway/names/plan-resolver.ts";
+import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { etagFor, existing } from "../changes/items.ts";
 import { enactChange } from "../changes/single.ts";

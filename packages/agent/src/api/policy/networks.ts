@@ -13,8 +13,8 @@ import {
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { endOfRule } from "@arctic/core/internal";
 import { withDetail } from "@arctic/planner";
-import { serviceIdsInto } from "../../network/plan-from-access.ts";
-import { gatewaysIn } from "../../network/plan-from-registry.ts";
+import { serviceIdsInto } from "../../gateway/network/plan-from-access.ts";
+import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { presenceOf, stateReportOfPeer } from "../../peer/presence.ts";
 import { isDown } from "../../peer/state-report.ts";

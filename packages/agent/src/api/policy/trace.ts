@@ -8,7 +8,7 @@ import { PROTOCOLS } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
 import { faultText } from "@arctic/core/faults";
 import { located, UNTRACED_HOP } from "@arctic/planner";
-import { networkEntries } from "../../network/plan-from-access.ts";
+import { networkEntries } from "../../gateway/network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { checkTraffic } from "../../peer/policy/topology.ts";
 import { isDown } from "../../peer/state-report.ts";

@@ -4,11 +4,11 @@ import { peerId } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import { LIMITS } from "@arctic/core";
 import * as z from "zod";
-import { systemClock } from "../../host/clock.ts";
+import { systemClock } from "../../base/host/clock.ts";
+import { parsedCall } from "../../base/transport/call-text.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { CallOutcome } from "../../peer/pending.ts";
 import { isDown } from "../../peer/state-report.ts";
-import { parsedCall } from "../../transport/call-text.ts";
 
 const forwardedSchema = z.object({ forward_to: peerId, body: z.string() });
 

@@ -1,6 +1,6 @@
 import { LIMITS, type Millis, msFromRfc3339, type PeerBody, type PeerId } from "@arctic/core";
-import type { Clock } from "../../host/clock.ts";
-import type { Log } from "../../host/log.ts";
+import type { Clock } from "../../base/host/clock.ts";
+import type { Log } from "../../base/host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Answer, RequestOrigin } from "../http/message.ts";
 import { Problem } from "../http/problem.ts";

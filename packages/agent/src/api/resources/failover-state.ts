@@ -3,8 +3,8 @@
 import type { PeerId } from "@arctic/core";
 import type { Failover } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
-import { announcedKeysOf } from "../../failover/gateway-keys.ts";
-import { deviceServiceOf } from "../../network/device-files.ts";
+import { announcedKeysOf } from "../../gateway/failover/gateway-keys.ts";
+import { deviceServiceOf } from "../../gateway/network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { gatewaysAhead } from "../../peer/partner-server.ts";
 

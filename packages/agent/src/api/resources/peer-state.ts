@@ -2,7 +2,7 @@ import type { AccessStatus, Peer } from "@arctic/client/schema";
 import type { PeerBody, PeerId, PeerView } from "@arctic/core";
 import { type Capabilities, capabilitiesOf } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { legNameInto } from "../../network/plan-from-access.ts";
+import { legNameInto } from "../../gateway/network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { stateReportOfPeer } from "../../peer/presence.ts";
 import { isDown, type StateReport } from "../../peer/state-report.ts";

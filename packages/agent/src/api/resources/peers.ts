@@ -14,6 +14,7 @@ import {
 } from "@arctic/core";
 import { capabilitiesOf } from "@arctic/core/access";
 import { entryOf, reasonForReplacing } from "@arctic/planner";
+import { parseHostPort } from "../../base/transport/address.ts";
 import { nameAddedPeer, oldDeletedPeerFields } from "../../compat/api/deprecated-fields.ts";
 import { ownProblems } from "../../compat/peers/old-peers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -21,7 +22,6 @@ import { jsonFromBody } from "../../peer/own-record.ts";
 import type { FoundPeer } from "../../peer/pending.ts";
 import { type Presence, presenceOf, reportedFaults, stateReportOfPeer } from "../../peer/presence.ts";
 import { isDown } from "../../peer/state-report.ts";
-import { parseHostPort } from "../../transport/address.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";

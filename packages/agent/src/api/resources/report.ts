@@ -1,10 +1,10 @@
 import type { Report } from "@arctic/client/schema";
 import { includesScope, type PeerView, ROLES, rfc3339FromMs, type Scope, type ServiceId } from "@arctic/core";
 import type { DataplaneClient } from "@arctic/dataplane";
-import { messageOf } from "../../host/log.ts";
-import { AGENT_VERSION } from "../../host/version.ts";
-import { interfaceNetworks } from "../../network/own-addresses.ts";
-import { networkEntries } from "../../network/plan-from-access.ts";
+import { messageOf } from "../../base/host/log.ts";
+import { AGENT_VERSION } from "../../base/host/version.ts";
+import { interfaceNetworks } from "../../gateway/network/own-addresses.ts";
+import { networkEntries } from "../../gateway/network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";
 import { isDown } from "../../peer/state-report.ts";

@@ -1,7 +1,7 @@
 import type { Route, RouteInput, Service, UpdateService } from "@arctic/client/schema";
 import { compact, newBody, sizeProblemOf } from "@arctic/client/schema";
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
-import { isApproved } from "../../network/plan-from-registry.ts";
+import { isApproved } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { heldServices, liveServices, type ServiceRecord } from "../../peer/policy/live-services.ts";

@@ -4,7 +4,7 @@ import type { HandOver } from "@arctic/client/schema";
 import type { Crypto, JsonObject, License, LiveRecord, PeerId, PeerView, SignedRecord } from "@arctic/core";
 import { bytesFromBase64url } from "@arctic/core";
 import { isClaimValid, signObject } from "@arctic/core/internal";
-import type { Log } from "../../host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { hasMeteredPath } from "../../peer/quiet-paths.ts";
 import { isDown } from "../../peer/state-report.ts";

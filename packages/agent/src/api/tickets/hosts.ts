@@ -10,7 +10,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { OpenTicket } from "../../state/tickets.ts";
+import type { OpenTicket } from "../../storage/state/tickets.ts";
 import { Problem, problemFromRejection } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { isInviterValid } from "./open-tickets.ts";

@@ -7,7 +7,7 @@ import * as z from "zod";
 import { reportBodyOf, TICKET_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { MAX_REPORT_BYTES } from "../../peer/state-report.ts";
-import type { OpenTicket, Tickets } from "../../state/tickets.ts";
+import type { OpenTicket, Tickets } from "../../storage/state/tickets.ts";
 
 const ticketReportSchema = z.object({ tickets: z.array(listedTicketSchema), is_partial: z.boolean().optional() });
 

@@ -14,8 +14,8 @@ import {
   versionAt,
 } from "@arctic/core";
 import { relay } from "../../api/relaying/relay.ts";
-import type { Clock } from "../../host/clock.ts";
-import type { Log } from "../../host/log.ts";
+import type { Clock } from "../../base/host/clock.ts";
+import type { Log } from "../../base/host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 
 export function oldStatusFields(peer: LocalPeer) {

@@ -6,9 +6,9 @@ import type { Policy } from "@arctic/core/access";
 import { Access, accessFrom, type Capabilities, capabilitiesOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { personNamedBy } from "@arctic/core/internal";
-import { hasNames } from "../../names/plan-resolver.ts";
-import type { PlanSource } from "../../network/plan-from-registry.ts";
-import { plannedPolicyOf } from "../../network/policy-cache.ts";
+import { hasNames } from "../../gateway/names/plan-resolver.ts";
+import type { PlanSource } from "../../gateway/network/plan-from-registry.ts";
+import { plannedPolicyOf } from "../../gateway/network/policy-cache.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 
 /** Returns this site's faults as plain sentences, for 0.3 peers and programs. */

@@ -3,12 +3,12 @@
 import type { PeerId } from "@arctic/core";
 import type { AnyDevice, Delegation, Device, DeviceSettings, Failover, ForwardedDomain } from "@arctic/core/access";
 import { type Access, capabilitiesOf, failoverOf } from "@arctic/core/access";
-import { type DeviceGateway, type FileSource, isPrivateHost } from "../../devices/fresh-file.ts";
-import { memoized } from "../../devices/memoized.ts";
-import { announcedKeysOf } from "../../failover/gateway-keys.ts";
-import { hasNames, hasResolverInFile } from "../../names/plan-resolver.ts";
-import { deviceServiceOf } from "../../network/device-files.ts";
-import { parseHostPort } from "../../transport/address.ts";
+import { parseHostPort } from "../../base/transport/address.ts";
+import { type DeviceGateway, type FileSource, isPrivateHost } from "../../gateway/devices/fresh-file.ts";
+import { memoized } from "../../gateway/devices/memoized.ts";
+import { announcedKeysOf } from "../../gateway/failover/gateway-keys.ts";
+import { hasNames, hasResolverInFile } from "../../gateway/names/plan-resolver.ts";
+import { deviceServiceOf } from "../../gateway/network/device-files.ts";
 import { gatewayReportOf } from "../gateway-record.ts";
 import type { LocalPeer } from "../local-peer.ts";
 

@@ -4,7 +4,7 @@ import { formatAddress, type IpAddress } from "@arctic/core/cidr";
 import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
 import { forwardingRules } from "@arctic/planner";
 import { policySeenBy } from "../../compat/peers/old-peers.ts";
-import { gatewaysIn, type PlanSource, planFromRegistry } from "../../network/plan-from-registry.ts";
+import { gatewaysIn, type PlanSource, planFromRegistry } from "../../gateway/network/plan-from-registry.ts";
 import { gatewayReportOf } from "../gateway-record.ts";
 import type { LocalPeer } from "../local-peer.ts";
 import { isDown } from "../state-report.ts";

@@ -2,7 +2,7 @@
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { PAGE_REFUSALS, type PageRefusalCode } from "@arctic/client/internal";
-import { plainAddress } from "../../transport/address.ts";
+import { plainAddress } from "../../base/transport/address.ts";
 import { Refusal } from "../refusal.ts";
 
 export interface Reply {

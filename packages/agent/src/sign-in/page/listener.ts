@@ -10,10 +10,10 @@ import { PAGE_REFUSALS } from "@arctic/client/internal";
 import type { Millis } from "@arctic/core";
 import { type Fault, fault } from "@arctic/core/faults";
 import type { TlsIdentity } from "@arctic/dataplane";
-import { type AgentConfig, DEFAULT_SIGN_IN_PORT } from "../../config/settings.ts";
-import type { Log } from "../../host/log.ts";
-import { plainAddress } from "../../transport/address.ts";
-import { type CountedConnection, connectionToEvict, sourceOf } from "../../transport/connection-limit.ts";
+import { type AgentConfig, DEFAULT_SIGN_IN_PORT } from "../../base/config/settings.ts";
+import type { Log } from "../../base/host/log.ts";
+import { plainAddress } from "../../base/transport/address.ts";
+import { type CountedConnection, connectionToEvict, sourceOf } from "../../base/transport/connection-limit.ts";
 
 export type ListenerSettings = Pick<
   AgentConfig,

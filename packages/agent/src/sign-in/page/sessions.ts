@@ -2,7 +2,7 @@
 
 import { randomBytes } from "node:crypto";
 import type { SignInTest } from "@arctic/client/schema";
-import type { Clock } from "../../host/clock.ts";
+import type { Clock } from "../../base/host/clock.ts";
 import type { Attempt } from "../provider/openid.ts";
 import { Refusal } from "../refusal.ts";
 

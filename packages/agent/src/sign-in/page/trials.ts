@@ -3,7 +3,7 @@
 import type { SignInCheck, SignInTest } from "@arctic/client/schema";
 import type { Delegation } from "@arctic/core/access";
 import { messageOf } from "@arctic/dataplane";
-import { endpointOf, hostOf, isPrivateHost } from "../../devices/fresh-file.ts";
+import { endpointOf, hostOf, isPrivateHost } from "../../gateway/devices/fresh-file.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { fileSourceOf } from "../../peer/policy/file-source.ts";
 import type { Identity } from "../provider/claims.ts";

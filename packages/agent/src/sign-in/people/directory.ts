@@ -2,7 +2,7 @@ import type { JsonObject, LiveRecord, Millis, PeerId } from "@arctic/core";
 import type { Delegation } from "@arctic/core/access";
 import type { Fault } from "@arctic/core/faults";
 import { COMMON_LEASE_ID, DELEGATION_LIMITS, ENROLMENTS } from "@arctic/core/internal";
-import type { Log } from "../../host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Identity } from "../provider/claims.ts";
 import { Refusal } from "../refusal.ts";

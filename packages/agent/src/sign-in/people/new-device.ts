@@ -4,7 +4,7 @@ import { type Delegation, freeAddress } from "@arctic/core/access";
 import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { ENROLMENTS, peopleIn } from "@arctic/core/internal";
 import { reservedAddresses } from "@arctic/planner";
-import { deviceServiceOf } from "../../network/device-files.ts";
+import { deviceServiceOf } from "../../gateway/network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Refusal } from "../refusal.ts";
 

@@ -1,7 +1,7 @@
 import type { Millis } from "@arctic/core";
 import type { Delegation } from "@arctic/core/access";
-import type { Clock } from "../../host/clock.ts";
-import type { Log } from "../../host/log.ts";
+import type { Clock } from "../../base/host/clock.ts";
+import type { Log } from "../../base/host/log.ts";
 import { ProviderFailure } from "../provider/failure.ts";
 import { asFailure, type Provider } from "../provider/provider.ts";
 import type { Directory } from "./directory.ts";

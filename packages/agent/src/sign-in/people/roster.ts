@@ -1,7 +1,7 @@
 /** Reads a gateway's people from its records, and spreads changed people over the records again. Pure. */
 import { canonicalJson, type JsonObject, type LiveRecord } from "@arctic/core";
 import { COMMON_LEASE_ID, ENROLMENT_RECORDS, type PeopleBody, peopleIn } from "@arctic/core/internal";
-import { memoized } from "../../devices/memoized.ts";
+import { memoized } from "../../gateway/devices/memoized.ts";
 
 export interface OwnDevice {
   readonly label: string;

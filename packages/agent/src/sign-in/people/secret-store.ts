@@ -1,10 +1,10 @@
 /** A gateway's client secrets, refresh tokens and renewal times. They are in a private SQLite file that no backup includes. */
 import { existsSync } from "node:fs";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
-import type { Log } from "../../host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import type { ProviderClient } from "../../peer/sign-in-control.ts";
-import { openExpendableDatabase } from "../../state/expendable-database.ts";
-import type { Migration } from "../../store/migrations.ts";
+import { openExpendableDatabase } from "../../storage/state/expendable-database.ts";
+import type { Migration } from "../../storage/store/migrations.ts";
 import type { Renewal } from "./leases.ts";
 
 const MIGRATIONS: readonly Migration[] = [

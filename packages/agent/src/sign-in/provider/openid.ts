@@ -10,8 +10,8 @@ import type {
   TokenEndpointResponse,
   TokenEndpointResponseHelpers,
 } from "openid-client";
-import type { Clock } from "../../host/clock.ts";
-import { messageOf } from "../../host/log.ts";
+import type { Clock } from "../../base/host/clock.ts";
+import { messageOf } from "../../base/host/log.ts";
 import {
   authorizationParameters,
   type Claims,

@@ -1,6 +1,6 @@
 /** Makes all requests to OpenID Connect providers. It uses Node's HTTP client, which needs less CPU than `fetch`. */
 import type { IncomingMessage } from "node:http";
-import { isLoopbackUrl, ProxyFailure, sendRequest } from "../../transport/outgoing-http.ts";
+import { isLoopbackUrl, ProxyFailure, sendRequest } from "../../base/transport/outgoing-http.ts";
 import { ProviderFailure } from "./failure.ts";
 
 /** The options of `fetch` that `openid-client` and `jose` use. */

@@ -1,7 +1,7 @@
 import type { Delegation } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
 import { DELEGATION } from "@arctic/core/internal";
-import { messageOf } from "../../host/log.ts";
+import { messageOf } from "../../base/host/log.ts";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
 import type {
   DelegatedControl,

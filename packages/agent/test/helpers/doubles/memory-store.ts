@@ -6,7 +6,7 @@ import {
   recordKey,
   type SignedRecord,
 } from "@arctic/core";
-import type { Change, LocalMetadata, Snapshot, Store, StoredOutcome } from "../../../src/store/store.ts";
+import type { Change, LocalMetadata, Snapshot, Store, StoredOutcome } from "../../../src/storage/store/store.ts";
 
 /** An in-memory store for tests. Its content survives `close`. */
 export function createMemoryStore(): Store {

@@ -1,6 +1,6 @@
 import type { LinkId } from "@arctic/core";
 import type { DialRequest, TransportEvent } from "@arctic/core/host";
-import type { Transport } from "../../../src/transport/websocket-transport.ts";
+import type { Transport } from "../../../src/base/transport/websocket-transport.ts";
 
 /** An in-process network for tests. Its transports reach each other by address. */
 export interface MemoryNetwork {

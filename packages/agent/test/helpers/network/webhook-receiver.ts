@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { json } from "node:stream/consumers";
 import type { TlsIdentity } from "@arctic/dataplane";
 import { onTestFinished } from "vitest";
-import type { Message as Data } from "../../../src/notifications/message.ts";
+import type { Message as Data } from "../../../src/monitoring/notifications/message.ts";
 
 export const WEBHOOK_SECRET = "Xq7vT9wLm2Zp4RbN";
 

@@ -5,7 +5,7 @@ import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import type { Client, ClusterEvent } from "../../../src/api/client/index.ts";
-import { type Clock, systemClock } from "../../../src/host/clock.ts";
+import { type Clock, systemClock } from "../../../src/base/host/clock.ts";
 
 /** The system clock, except that 15 s intervals fire every 200 ms. */
 const hastyClock: Clock = {

@@ -2,8 +2,8 @@ import { createTlsIdentity } from "@arctic/dataplane";
 import { openLink, openPlain, type RawSocket } from "@arctic/testkit/agents/raw-socket.ts";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { type ApiServer, markProven, startApiServer } from "../../../src/api/http/server.ts";
-import { systemClock } from "../../../src/host/clock.ts";
-import { WebSocketTransport } from "../../../src/transport/websocket-transport.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
+import { WebSocketTransport } from "../../../src/base/transport/websocket-transport.ts";
 
 /** More than the port's connection limit. */
 const STRANGERS = 320;

@@ -6,7 +6,7 @@ import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/l
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Change } from "../../../src/api/client/index.ts";
-import { HistoryStore } from "../../../src/history/history-store.ts";
+import { HistoryStore } from "../../../src/storage/history/history-store.ts";
 
 it("has each change of a service at once, and a comparison of everything finds no more", async () => {
   const cluster = await startLoopbackCluster(2);

@@ -5,8 +5,8 @@ import { until } from "@arctic/testkit/agents/agents.ts";
 import { upgradeRequest } from "@arctic/testkit/agents/raw-socket.ts";
 import { afterEach, expect, it } from "vitest";
 import { startApiServer } from "../../../src/api/http/server.ts";
-import { systemClock } from "../../../src/host/clock.ts";
-import { WebSocketTransport } from "../../../src/transport/websocket-transport.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
+import { WebSocketTransport } from "../../../src/base/transport/websocket-transport.ts";
 
 const ends: (() => unknown)[] = [];
 afterEach(async () => {

@@ -6,7 +6,7 @@ import { expect, it } from "vitest";
 import { TokenVerifier } from "../../../src/api/access/token.ts";
 import { EventStreams } from "../../../src/api/events/event-streams.ts";
 import type { ApiContext } from "../../../src/api/resources/context.ts";
-import { systemClock } from "../../../src/host/clock.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
 import type { LocalPeer, PeerNotice } from "../../../src/peer/local-peer.ts";
 import { loneNode } from "../../helpers/lone-node.ts";
 

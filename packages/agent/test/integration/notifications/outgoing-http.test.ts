@@ -9,11 +9,11 @@ import type { Duplex } from "node:stream";
 import { promisify } from "node:util";
 import { createTlsIdentity } from "@arctic/dataplane";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { proxySettingsFromEnvironment } from "../../../src/config/config.ts";
-import { ProxyFailure, proxyFor, sendRequest } from "../../../src/transport/outgoing-http.ts";
+import { proxySettingsFromEnvironment } from "../../../src/base/config/config.ts";
+import { ProxyFailure, proxyFor, sendRequest } from "../../../src/base/transport/outgoing-http.ts";
 import { startReceiver } from "../../helpers/network/webhook-receiver.ts";
 
-const MODULE = new URL("../../../src/transport/outgoing-http.ts", import.meta.url).href;
+const MODULE = new URL("../../../src/base/transport/outgoing-http.ts", import.meta.url).href;
 const POST = { method: "POST", headers: {}, body: "{}" };
 
 /** Starts a proxy on loopback, and returns its address. */

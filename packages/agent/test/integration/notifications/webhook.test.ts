@@ -6,7 +6,7 @@ import { createTlsIdentity } from "@arctic/dataplane";
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { expect, it, onTestFinished } from "vitest";
-import { type Outcome, sendPost } from "../../../src/notifications/webhook.ts";
+import { type Outcome, sendPost } from "../../../src/monitoring/notifications/webhook.ts";
 import { startReceiver, WEBHOOK_SECRET } from "../../helpers/network/webhook-receiver.ts";
 
 const reasonOf = ({ failure }: Outcome) => failure && faultText(failure.fault);

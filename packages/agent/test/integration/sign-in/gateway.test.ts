@@ -23,7 +23,7 @@ import {
 } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { DelegationInput, Person } from "../../../src/api/client/index.ts";
-import { signInPath } from "../../../src/state/agent-files.ts";
+import { signInPath } from "../../../src/storage/state/agent-files.ts";
 
 const PAGE_URL = "https://vpn.example.com/staff";
 const folder = mkdtempSync(join(tmpdir(), "arctic-sign-in-"));

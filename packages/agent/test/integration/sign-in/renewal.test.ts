@@ -7,7 +7,7 @@ import {
   startIdentityProvider,
 } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { systemClock } from "../../../src/host/clock.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
 import { Provider } from "../../../src/sign-in/provider/provider.ts";
 
 let server: IdentityProvider;

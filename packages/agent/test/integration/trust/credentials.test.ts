@@ -4,7 +4,7 @@ import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/l
 import { newOperator } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { type Client, createClient, scopeName } from "../../../src/api/client/index.ts";
-import { type Clock, systemClock } from "../../../src/host/clock.ts";
+import { type Clock, systemClock } from "../../../src/base/host/clock.ts";
 
 /**
  * The system clock, but without the heartbeats of event streams. A heartbeat would close a stream whose token is no

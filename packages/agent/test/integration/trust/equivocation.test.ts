@@ -3,7 +3,7 @@ import { bootstrapped, clientOf, until } from "@arctic/testkit/agents/agents.ts"
 import { crypto, foundedFor, newIdentity } from "@arctic/testkit/agents/records.ts";
 import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { expect, it, vi } from "vitest";
-import { systemClock } from "../../../src/host/clock.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
 import { startBareMember } from "../../helpers/bare-member.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 

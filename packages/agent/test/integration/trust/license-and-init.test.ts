@@ -5,7 +5,7 @@ import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/l
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { systemClock as clientClock } from "../../../../client/src/base/clock.ts";
-import { systemClock } from "../../../src/host/clock.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 
 const DAY_MS = 86_400_000;

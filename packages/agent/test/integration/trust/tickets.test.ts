@@ -6,7 +6,7 @@ import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { type Client, createClient } from "../../../src/api/client/index.ts";
-import { systemClock } from "../../../src/host/clock.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
 
 /**
  * Tests tickets from the inviting agent's side. That agent has one half of a newcomer's key, but never the other half.

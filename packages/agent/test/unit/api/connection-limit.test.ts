@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { type CountedConnection, connectionToEvict, sourceOf } from "../../../src/transport/connection-limit.ts";
+import { type CountedConnection, connectionToEvict, sourceOf } from "../../../src/base/transport/connection-limit.ts";
 
 const connections = (count: number, source: (index: number) => string, isProven = false): CountedConnection[] =>
   Array.from({ length: count }, (_, index) => ({ source: source(index), isProven }));

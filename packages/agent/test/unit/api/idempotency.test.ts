@@ -2,8 +2,8 @@ import { AsyncResource } from "node:async_hooks";
 import { describe, expect, it } from "vitest";
 import { Problem } from "../../../src/api/http/problem.ts";
 import { Outcomes, requestIdFrom } from "../../../src/api/pipeline/idempotency.ts";
-import { systemClock } from "../../../src/host/clock.ts";
-import { createJournalingStore } from "../../../src/store/idempotency-journal.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
+import { createJournalingStore } from "../../../src/storage/store/idempotency-journal.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 
 const answerOf = (body: string, status = 201) => ({ status, body, contentType: "application/json" });

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { OPERATIONS } from "@arctic/client/schema";
 import { describe, expect, it } from "vitest";
 import { openApiDocument } from "../../../src/api/pipeline/openapi.ts";
-import { AGENT_VERSION } from "../../../src/host/version.ts";
+import { AGENT_VERSION } from "../../../src/base/host/version.ts";
 
 const SNAPSHOT = new URL("../../../../../docs/openapi.json", import.meta.url);
 const document = JSON.parse(JSON.stringify(openApiDocument(AGENT_VERSION)));

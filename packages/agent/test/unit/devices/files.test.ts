@@ -11,9 +11,14 @@ import {
 import { type Cidr, formatCidr, networkOf } from "@arctic/core/cidr";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type DeviceGateway, type FileSource, type FreshFile, freshFilesOf } from "../../../src/devices/fresh-file.ts";
-import { outdatedReasons, revisionOf } from "../../../src/devices/outdated.ts";
-import { fileWarnings } from "../../../src/devices/warnings.ts";
+import {
+  type DeviceGateway,
+  type FileSource,
+  type FreshFile,
+  freshFilesOf,
+} from "../../../src/gateway/devices/fresh-file.ts";
+import { outdatedReasons, revisionOf } from "../../../src/gateway/devices/outdated.ts";
+import { fileWarnings } from "../../../src/gateway/devices/warnings.ts";
 
 const HQ = "peer_hq" as PeerId;
 const BRANCH = "peer_branch" as PeerId;

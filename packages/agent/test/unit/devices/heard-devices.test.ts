@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { HeardDevices } from "../../../src/failover/heard-devices.ts";
+import { HeardDevices } from "../../../src/gateway/failover/heard-devices.ts";
 
 const KEY = "A".repeat(43);
 

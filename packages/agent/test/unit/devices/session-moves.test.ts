@@ -3,7 +3,7 @@ import type { JsonObject, PeerId } from "@arctic/core";
 import { SessionClaims } from "@arctic/core/access";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { HeardDevices } from "../../../src/failover/heard-devices.ts";
+import { HeardDevices } from "../../../src/gateway/failover/heard-devices.ts";
 
 const FIRST: PeerId = `peer_${"1".repeat(26)}`;
 const SECOND: PeerId = `peer_${"2".repeat(26)}`;

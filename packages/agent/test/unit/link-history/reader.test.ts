@@ -1,7 +1,7 @@
 import type { PeerView } from "@arctic/core";
 import type { NetworkPlan, Observation, ServiceObservation, UplinkObservation } from "@arctic/dataplane";
 import { describe, expect, it } from "vitest";
-import { LinkReader } from "../../../src/link-history/link-reader.ts";
+import { LinkReader } from "../../../src/monitoring/link-history/link-reader.ts";
 
 const SERVICES = {
   out: { role: "entry", pegasus: { bytes_in: 1, bytes_out: 2 }, tempest: { bytes_in: 3, bytes_out: 4 } },

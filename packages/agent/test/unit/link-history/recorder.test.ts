@@ -7,10 +7,10 @@ import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
-import type { Reading } from "../../../src/link-history/batcher.ts";
-import { LinkRecorder } from "../../../src/link-history/link-recorder.ts";
-import { LinkStore, STORE_LIMITS } from "../../../src/link-history/link-store.ts";
-import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/link-history/measurements.ts";
+import type { Reading } from "../../../src/monitoring/link-history/batcher.ts";
+import { LinkRecorder } from "../../../src/monitoring/link-history/link-recorder.ts";
+import { LinkStore, STORE_LIMITS } from "../../../src/monitoring/link-history/link-store.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/monitoring/link-history/measurements.ts";
 
 const PEER = "peer_a" as PeerId;
 const START = Date.parse("2027-03-01T00:00:00Z");

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { RecentLoss } from "../../../src/network/recent-loss.ts";
+import { RecentLoss } from "../../../src/gateway/network/recent-loss.ts";
 
 /** A path whose counters are read once a second. */
 class Path {

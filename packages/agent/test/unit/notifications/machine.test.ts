@@ -1,7 +1,7 @@
 import { fault as typedFault } from "@arctic/core/faults";
 import { peerId, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { describe, expect, it } from "vitest";
-import { lastingFailure } from "../../../src/notifications/machine.ts";
+import { lastingFailure } from "../../../src/monitoring/notifications/machine.ts";
 import { cluster, DOWN, fault, VirtualSite } from "./virtual-site.ts";
 
 const HEALTHY = cluster();

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import type { WebhookFormat } from "../../../src/config/settings.ts";
-import type { ProblemEvent } from "../../../src/notifications/events.ts";
-import { formatOf, postOf } from "../../../src/notifications/formats.ts";
-import type { Batch } from "../../../src/notifications/machine.ts";
-import { eventsMessage, type Sender } from "../../../src/notifications/message.ts";
+import type { WebhookFormat } from "../../../src/base/config/settings.ts";
+import type { ProblemEvent } from "../../../src/monitoring/notifications/events.ts";
+import { formatOf, postOf } from "../../../src/monitoring/notifications/formats.ts";
+import type { Batch } from "../../../src/monitoring/notifications/machine.ts";
+import { eventsMessage, type Sender } from "../../../src/monitoring/notifications/message.ts";
 
 const HQ = { id: "peer_1", name: "hq" };
 const started: ProblemEvent = {

@@ -10,8 +10,8 @@ import {
   type State,
   savedPart,
   step,
-} from "../../../src/notifications/machine.ts";
-import { observe } from "../../../src/notifications/observation.ts";
+} from "../../../src/monitoring/notifications/machine.ts";
+import { observe } from "../../../src/monitoring/notifications/observation.ts";
 
 export const DOWN: Partial<Peer> = { is_down: true, state: "unreachable" };
 export const fault = (code: string, facts: Fault["facts"] = {}): Fault => ({ code, facts: { detail: code, ...facts } });

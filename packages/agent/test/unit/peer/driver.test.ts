@@ -5,7 +5,7 @@ import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { crypto, foundedFor, newClusterId, newIdentity, newOperator } from "@arctic/testkit/agents/records.ts";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { describe, expect, it } from "vitest";
-import type { Store } from "../../../src/store/store.ts";
+import type { Store } from "../../../src/storage/store/store.ts";
 import { bareDriver } from "../../helpers/bare-driver.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";

@@ -3,10 +3,10 @@ import { StoreError } from "@arctic/core/host";
 import { metadataOf, newIdentity, recordOf } from "@arctic/testkit/agents/records.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { describe, expect, it } from "vitest";
-import type { Clock } from "../../../src/host/clock.ts";
-import { createMeters } from "../../../src/metrics/meters.ts";
-import { GuardedStore } from "../../../src/store/guarded-store.ts";
-import type { Store } from "../../../src/store/store.ts";
+import type { Clock } from "../../../src/base/host/clock.ts";
+import { createMeters } from "../../../src/monitoring/metrics/meters.ts";
+import { GuardedStore } from "../../../src/storage/store/guarded-store.ts";
+import type { Store } from "../../../src/storage/store/store.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 
 /** A disk with space for `room` changes. The reserve takes the space of one change and can be released. */

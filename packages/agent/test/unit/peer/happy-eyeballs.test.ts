@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { firstToConnect } from "../../../src/transport/happy-eyeballs.ts";
+import { firstToConnect } from "../../../src/base/transport/happy-eyeballs.ts";
 
 const RUNNING = new AbortController().signal;
 const NEVER = { after: () => () => undefined };

@@ -1,6 +1,6 @@
 import type { PeerId } from "@arctic/core";
 import { describe, expect, it } from "vitest";
-import { LinkHints, type PeerLinks } from "../../../src/network/link-hints.ts";
+import { LinkHints, type PeerLinks } from "../../../src/gateway/network/link-hints.ts";
 
 const PEER = "peer_other" as PeerId;
 const LINKED: PeerLinks = { direct: 2, segmentsSent: 100, isAgentLinked: true, isDown: false, isMetered: false };

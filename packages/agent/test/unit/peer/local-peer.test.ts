@@ -6,7 +6,7 @@ import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it } from "vitest";
 import { LocalPeer } from "../../../src/peer/local-peer.ts";
-import type { Change } from "../../../src/store/store.ts";
+import type { Change } from "../../../src/storage/store/store.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
 

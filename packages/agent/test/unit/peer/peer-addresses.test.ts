@@ -1,7 +1,7 @@
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { expect, it } from "vitest";
-import { withObservedHosts } from "../../../src/network/own-addresses.ts";
-import { PeerAddresses } from "../../../src/network/peer-addresses.ts";
+import { withObservedHosts } from "../../../src/gateway/network/own-addresses.ts";
+import { PeerAddresses } from "../../../src/gateway/network/peer-addresses.ts";
 
 const OWN = ["10.0.0.5:8080"];
 

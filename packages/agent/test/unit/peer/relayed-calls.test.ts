@@ -5,7 +5,7 @@ import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { describe, expect, it } from "vitest";
 import { createApi } from "../../../src/api/pipeline/app.ts";
 import type { ApiContext } from "../../../src/api/resources/context.ts";
-import { systemClock } from "../../../src/host/clock.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
 import { loneNode } from "../../helpers/lone-node.ts";
 
 const NOW = Date.now();

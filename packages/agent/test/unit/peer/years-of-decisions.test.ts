@@ -4,7 +4,7 @@ import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
 import { expect, it } from "vitest";
 import type { WantedDecision } from "../../../src/api/access/decision.ts";
 import { sharedClientHandlers } from "../../../src/api/resources/shared-client.ts";
-import { systemClock } from "../../../src/host/clock.ts";
+import { systemClock } from "../../../src/base/host/clock.ts";
 import { decideOn, loneNode } from "../../helpers/lone-node.ts";
 
 const DAY_MS = 86_400_000;

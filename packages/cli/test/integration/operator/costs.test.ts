@@ -2,8 +2,8 @@ import { randomBytes } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { backUp } from "../../../../agent/src/state/backup.ts";
-import { restore } from "../../../../agent/src/state/restore.ts";
+import { backUp } from "../../../../agent/src/storage/state/backup.ts";
+import { restore } from "../../../../agent/src/storage/state/restore.ts";
 import { readConfig, writeConfig } from "../../../src/config/config-file.ts";
 
 let office: Office;

@@ -4,8 +4,8 @@ import { until } from "@arctic/testkit/agents/agents.ts";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import type { ScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { backUp } from "../../../../agent/src/state/backup.ts";
-import { restore } from "../../../../agent/src/state/restore.ts";
+import { backUp } from "../../../../agent/src/storage/state/backup.ts";
+import { restore } from "../../../../agent/src/storage/state/restore.ts";
 
 // The tests build on each other. peer-0 has the key, peer-1 receives it, and peer-2 is a bystander until it replaces
 // peer-1.
