@@ -34,6 +34,24 @@ const coreLayers = coreOrder.map((layer, index) => ({
   },
 }));
 
+/** The parts of the two programs, from the lowest to the highest. Parts in one inner list do not import each other. */
+const partsByProgram = {
+  dataplane: [["base"], ["plan"], ["pegasus", "tempest", "resolver"], ["kernel", "paths"], ["monitoring"], ["program"]],
+  agent: [["base"], ["storage"], ["gateway"], ["peer"], ["monitoring"], ["api", "sign-in"]],
+};
+const programLayers = Object.entries(partsByProgram).flatMap(([program, layers]) =>
+  layers.map((parts, index) => ({
+    name: `${program}-${parts.join("-")}-imports-only-lower-parts`,
+    comment: "A part imports only the parts below it, so that it can be read without the others.",
+    severity: "error",
+    from: { path: `^packages/${program}/src/(${parts.join("|")})/` },
+    to: {
+      path: `^packages/${program}/src/(${layers.slice(index).flat().join("|")})/`,
+      pathNot: `^packages/${program}/src/$1/`,
+    },
+  })),
+);
+
 module.exports = {
   forbidden: [
     {
@@ -44,6 +62,7 @@ module.exports = {
       to: { circular: true },
     },
     ...coreLayers,
+    ...programLayers,
     {
       name: "core-is-pure",
       comment: "Core does no IO: it runs in a browser, in the simulator and in the agent alike.",
