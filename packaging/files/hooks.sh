@@ -51,7 +51,7 @@ refuse_older() {
 # refuse_downgrade INSTALLED NEW: exits, because an older agent may not understand the state of a newer one.
 refuse_downgrade() {
   echo "arctic: cannot downgrade from $1 to $2, which may not understand the newer state. To downgrade anyway:" >&2
-  echo "  remove arctic, install $2, and restore $(backup_from "$2") as docs/upgrade-and-backup.md says." >&2
+  echo "  remove arctic, install $2, and restore $(backup_from "$2") as docs/tasks/upgrade-and-backup.md says." >&2
   exit 1
 }
 

@@ -34,7 +34,7 @@ case "${1:-install}" in
     if ! systemd_runs; then
       # systemd would create this folder when it starts the agent.
       install -d -o arctic -g arctic -m 700 /var/lib/arctic/agent
-      echo "install.sh: systemd is not running, so start or restart arctic-dataplane and arctic-agent yourself. See docs/deployments.md."
+      echo "install.sh: systemd is not running, so start or restart arctic-dataplane and arctic-agent yourself. See docs/tasks/deployments.md."
     fi
     ;;
   remove)

@@ -6,7 +6,7 @@ import { findFiles } from "../tiers.ts";
 
 const LIBRARY_IMPORT = /import \{([^}]*)\} from "(@arctic\/(?:core|host|team|client)[\w/]*)"/g;
 const USERS = findFiles(
-  ["README.md", "docs/*.md", "packages/{core,host,team,client}/*.md", "examples/**/*.{ts,tsx}"],
+  ["README.md", "docs/*/*.md", "packages/{core,host,team,client}/*.md", "examples/**/*.{ts,tsx}"],
   ["examples/**/*.test.ts", "examples/quickstart/**"],
 );
 const OPTIONS: ts.CompilerOptions = {

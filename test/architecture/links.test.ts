@@ -39,3 +39,8 @@ test("every page that a program or a comment names exists", () => {
   );
   expect(broken).toEqual([]);
 });
+
+test("the manual's index lists every page", () => {
+  const index = readFileSync("docs/README.md", "utf8");
+  expect(globSync("*/*.md", { cwd: "docs" }).filter((page) => !index.includes(`(${page})`))).toEqual([]);
+});

@@ -12,7 +12,7 @@ import { bytesOf, crypto, identities, type Message, type Name, type Protocol, ty
 /** The fields that the signature does not cover. The real handshake omits nothing. */
 export type Omission = "nothing" | "binding" | "binding and responder";
 
-/** Core's three-message handshake from docs/protocol.md, or a weakened variant whose signature omits some fields. */
+/** Core's three-message handshake from docs/internals/protocol.md, or a weakened variant whose signature omits some fields. */
 export function currentHandshakeWithout(omission: Omission): Protocol {
   const transcript = (initiator: Greeting, responder: Greeting, channel: string) =>
     transcriptHash(

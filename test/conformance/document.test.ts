@@ -5,13 +5,13 @@ import { REJECTIONS } from "../../packages/core/src/base/rejection.ts";
 import { MESSAGES } from "./support/formats/message-cases.ts";
 import { timingRows } from "./support/timing-rows.ts";
 
-const document = readFileSync(new URL("../../docs/protocol.md", import.meta.url), "utf8");
+const document = readFileSync(new URL("../../docs/internals/protocol.md", import.meta.url), "utf8");
 const part = (from: string, to: string) => document.slice(document.indexOf(from), document.indexOf(to));
 /** Returns the first two columns of the tables in `text`, without the backticks around the name. */
 const rows = (text: string) =>
   [...text.matchAll(/^\| `([^`]+)`\s*\|([^|]*)\|/gm)].map(([, name = "", next = ""]) => [name, next.trim()]);
 
-describe("docs/protocol.md", () => {
+describe("docs/internals/protocol.md", () => {
   it("names every refusal and its fault, and no other", () => {
     const lines = part("## 14. ", "## 15. ").matchAll(/^\| (sender|nobody|us) +\|(.*)\|$/gm);
     const listed = [...lines].flatMap(([, fault, codes = ""]) =>

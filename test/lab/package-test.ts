@@ -46,7 +46,7 @@ export async function testPackage(
 
   await both((host) => host.put(previous));
   await checks.check("their nft accepts the rules that a container leaves out", expectRulesetsAccepted);
-  await checks.check("the commands of docs/install.md make a cluster of two fresh hosts", async () => {
+  await checks.check("the commands of docs/tasks/install.md make a cluster of two fresh hosts", async () => {
     await followInstallDocument({ "site-a": a, "site-b": b });
     await both(expectServices);
   });
@@ -153,7 +153,7 @@ async function expectServices(host: Host): Promise<void> {
   }
 }
 
-/** Backs up host a's agent, deletes its state and restores it, as docs/agent.md describes. */
+/** Backs up host a's agent, deletes its state and restores it, as docs/reference/agent.md describes. */
 async function backUpAndRestore(a: Host, b: Host): Promise<void> {
   const file = "/var/lib/arctic/backups/today.backup";
   await a.run(`runuser -u arctic -- arctic-agent backup ${file}`);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks Arctic's conformance vectors with an implementation that was written from docs/protocol.md alone.
+"""Checks Arctic's conformance vectors with an implementation that was written from docs/internals/protocol.md alone.
 
     python3 test/second-implementation/verify.py [--vectors DIR] [--self-check] [--random FILE]
 

@@ -15,7 +15,7 @@ import {
 } from "@arctic/testkit/core/edwards.ts";
 
 /**
- * Returns the step of the strict rule (docs/protocol.md, section 2.1) that rejects a signature, or `null` if the
+ * Returns the step of the strict rule (docs/internals/protocol.md, section 2.1) that rejects a signature, or `null` if the
  * signature is valid. Uses plain arithmetic, independent of core's code.
  */
 export function signatureReason(publicKey: Uint8Array, message: Uint8Array, signature: Uint8Array): string | null {

@@ -1,7 +1,7 @@
 import * as LIMITS from "../../../packages/core/src/base/limits.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../packages/core/src/base/time.ts";
 
-/** The table of timings in docs/protocol.md, generated from core's limits. */
+/** The table of timings in docs/internals/protocol.md, generated from core's limits. */
 export function timingRows(): readonly (readonly [what: string, value: string])[] {
   return [
     ["new records are pushed to", `${LIMITS.pushLinks} links, at most every ${time(LIMITS.pushEveryMs)}`],

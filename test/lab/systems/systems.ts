@@ -6,7 +6,7 @@ import { testHost } from "./host-test.ts";
 import { installByPodman } from "./podman.ts";
 import type { System } from "./system-test.ts";
 
-/** The systems that docs/install.md lists as tested. */
+/** The systems that docs/tasks/install.md lists as tested. */
 
 const systemctl = (root: string, ...args: string[]) => must("systemctl", [`--root=${root}`, "--quiet", ...args]);
 

@@ -1,1 +1,1 @@
-"""A second implementation of docs/protocol.md, written from that document alone."""
+"""A second implementation of docs/internals/protocol.md, written from that document alone."""

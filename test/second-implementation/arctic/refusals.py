@@ -3,7 +3,7 @@
 import pathlib
 import re
 
-DOCUMENT = pathlib.Path(__file__).resolve().parents[3] / "docs" / "protocol.md"
+DOCUMENT = pathlib.Path(__file__).resolve().parents[3] / "docs" / "internals" / "protocol.md"
 ROW = re.compile(r"^\| (sender|nobody|us)\s+\|(.*)\|$", re.MULTILINE)
 
 

@@ -122,7 +122,7 @@ const ATTACKS: Readonly<Record<string, (attack: Attack) => readonly string[]>> =
     );
     const stolen = pick(retired, number);
     if (stolen === undefined) return [];
-    // A member can backdate a decision with a stolen key, as docs/protocol.md explains. Here only non-members try to
+    // A member can backdate a decision with a stolen key, as docs/internals/protocol.md explains. Here only non-members try to
     // backdate, and the attempt must fail.
     const isMember = state.world.peers.some(({ node }) => node.peers.isMember(by.identity.peerId));
     const isBackdated = !isMember && stolen.lastAt > 0;

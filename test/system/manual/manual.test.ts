@@ -10,6 +10,6 @@ describeUnlessMissing(await missingForWorld(), "the manual, on fresh hosts", () 
   test("the README's example has the same commands", () => {
     const commandsOf = (path: string): string[] =>
       readFileSync(new URL(`../../../${path}`, import.meta.url), "utf8").match(/^site-. # arctic .+$/gm) ?? [];
-    expect(commandsOf("README.md")).toEqual(commandsOf("docs/connect-two-sites.md").slice(0, 5));
+    expect(commandsOf("README.md")).toEqual(commandsOf("docs/tasks/connect-two-sites.md").slice(0, 5));
   });
 });

@@ -1,4 +1,4 @@
-/** Runs docs/sign-in.md in Chromium, against a real provider, through to traffic over wg-quick. */
+/** Runs docs/tasks/sign-in.md in Chromium, against a real provider, through to traffic over wg-quick. */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -130,7 +130,7 @@ const ACTIONS: Actions = {
   },
 
   "put site-b behind the reverse proxy": async (sites) => {
-    const manual = readFileSync(new URL("../../../docs/sign-in.md", import.meta.url), "utf8");
+    const manual = readFileSync(new URL("../../../docs/tasks/sign-in.md", import.meta.url), "utf8");
     const configuration = /^```haproxy\n([^`]+)/m.exec(manual)?.[1];
     const script = `set -e; mkdir -p /etc/haproxy; cat ${certificate} ${certificate}.key >/etc/haproxy/b.example.com.pem
       echo '${configuration}' >haproxy.cfg; haproxy -D -n 100 -f haproxy.cfg

@@ -104,7 +104,7 @@ const GIVE_WAY_MS = 15_000;
  */
 const ROAMING_MS = 60_000;
 /**
- * A metered path may take a minute to notice that a peer is back (docs/metered.md). A failure gets no extra time,
+ * A metered path may take a minute to notice that a peer is back (docs/tasks/metered.md). A failure gets no extra time,
  * because the probes are traffic.
  */
 const METERED_REDIAL_MS = 60_000;

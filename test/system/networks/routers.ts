@@ -314,7 +314,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
         .map(accept),
       "drop",
     ]),
-    // The host's own source NAT skips traffic to other sites and to devices, as docs/firewalls.md says.
+    // The host's own source NAT skips traffic to other sites and to devices, as docs/tasks/firewalls.md says.
     chain("entry_nat", "nat hook postrouting priority srcnat - 10", [
       ...mappedLans.map(
         ({ real, mapped }) =>
@@ -337,7 +337,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       'oifname != "arx-0" accept',
       KNOWN,
       "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
-      // Without the inner namespace, a gateway carries only traffic from its LANs (docs/dataplane.md).
+      // Without the inner namespace, a gateway carries only traffic from its LANs (docs/reference/dataplane.md).
       ...(host.hasNamespace ? [] : ['iifname { "lan0", "guest0" } goto from_lan', "drop"]),
       "goto from_lan",
     ]),

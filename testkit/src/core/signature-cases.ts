@@ -32,7 +32,7 @@ interface Signer {
   readonly publicKey: Uint8Array;
 }
 
-/** Each forgery satisfies an equation that some verifiers use, but the strict rule of docs/protocol.md rejects it. */
+/** Each forgery satisfies an equation that some verifiers use, but the strict rule of docs/internals/protocol.md rejects it. */
 export function signatureCases(): SignatureCase[] {
   const signer = signerOf("signer");
   const honest = crypto.sign(bytesOf("signer"), text("arctic"));

@@ -70,8 +70,8 @@ describe("the configuration", () => {
     expect(new Set(SETTINGS.map((setting) => setting.name)).size).toBe(SETTINGS.length);
   });
 
-  it("shows the same table in --help and in docs/agent.md", () => {
-    const page = readFileSync(join(import.meta.dirname, "../../../../docs/agent.md"), "utf8");
+  it("shows the same table in --help and in docs/reference/agent.md", () => {
+    const page = readFileSync(join(import.meta.dirname, "../../../../docs/reference/agent.md"), "utf8");
     expect(page).toContain(settingsAsMarkdown());
     for (const { name } of SETTINGS) expect(helpText()).toContain(name);
   });
@@ -218,7 +218,7 @@ describe("notifications to the service manager", () => {
 
 const APPLIES_AT = { reload: "at SIGHUP", restart: "at the next start" } as const;
 
-/** The table of settings in docs/agent.md. */
+/** The table of settings in docs/reference/agent.md. */
 function settingsAsMarkdown(): string {
   const rows = SETTINGS.map((setting) => [
     `\`${setting.name}\``,

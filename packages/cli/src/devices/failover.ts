@@ -89,7 +89,7 @@ export function gatewayRemoval({ name, etag, key_owner_id, peer_ids: all }: Fail
 
 /** Returns the warning for a gateway that leaves a failover for any reason. */
 export function keptKeyWarning(gateway: string): string {
-  return `${gateway} may still know the private key for devices, and can impersonate their gateway. If you do not trust it, change the key: see "Two gateways" in docs/devices.md.`;
+  return `${gateway} may still know the private key for devices, and can impersonate their gateway. If you do not trust it, change the key: see "Two gateways" in docs/tasks/devices.md.`;
 }
 
 /** Prints {@link keptKeyWarning} if the peer is in a failover. A failed read does not throw. */

@@ -124,7 +124,7 @@ function omissionsOf({ ignored, addresses, clients }: ServerFile): string[] {
   const own = addresses.filter((text) => !isIpv6(text)).map((text) => text.split("/")[0]);
   if (own.length > 0)
     omissions.push(
-      `the server's own address ${own.join(", ")}: if clients use it, for example for DNS, see docs/migrate.md`,
+      `the server's own address ${own.join(", ")}: if clients use it, for example for DNS, see docs/tasks/migrate.md`,
     );
   if (clients.some(({ allowedIps }) => allowedIps.some(isIpv6)))
     omissions.push("the clients' IPv6 addresses and networks: Arctic carries only IPv4 for devices");

@@ -4,7 +4,7 @@ import { loadConfig } from "../../src/run.ts";
 type Flag = Command.Flag.Cached;
 type Arg = Command.Arg.Cached;
 
-/** Generates `docs/cli.md` from the commands' declarations. */
+/** Generates `docs/reference/cli.md` from the commands' declarations. */
 export async function referenceText(): Promise<string> {
   const { commands: all, pjson } = await loadConfig();
   const commands = all.filter(({ id, hiddenAliases }) => !hiddenAliases.includes(id));
@@ -19,7 +19,7 @@ export async function referenceText(): Promise<string> {
 const HEAD = `# The \`arctic\` command
 
 This page is generated from the commands. After a change, regenerate it with
-\`npm test -- packages/cli/test/unit/reference.test.ts -u\`. For a first cluster, see [Connect two sites](connect-two-sites.md).
+\`npm test -- packages/cli/test/unit/reference.test.ts -u\`. For a first cluster, see [Connect two sites](../tasks/connect-two-sites.md).
 
 \`arctic TOPIC VERB [ARGUMENTS] [FLAGS]\`. Data goes to stdout, everything else to stderr. You can use names instead of ids.
 \`arctic --help\` shows the everyday tasks, and \`arctic help --all\` lists every command. Times are printed in UTC. On a terminal, a suggested

@@ -1,6 +1,6 @@
 /**
  * Every problem that Arctic reports: its severity, and how its message names the subject. The sentences are in
- * `@arctic/core/faults`. docs/troubleshooting.md lists the same codes.
+ * `@arctic/core/faults`. docs/tasks/troubleshooting.md lists the same codes.
  */
 import { type Fault, type FaultCode, faultText } from "@arctic/core/faults";
 import { withOldFactsRead } from "../compat/fault-detail.ts";

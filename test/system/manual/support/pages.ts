@@ -35,7 +35,7 @@ export function testPages(pages: readonly Page[], actions?: Actions, layout?: La
   afterAll(() => sites?.destroy());
 
   test.each(pages)("the commands of %s.md run as written: %s", { timeout: PAGE_LIMIT_MS }, async (name, checked) => {
-    const path = new URL(`../../../../docs/${name}.md`, import.meta.url);
+    const path = new URL(`../../../../docs/tasks/${name}.md`, import.meta.url);
     const page = readFileSync(path, "utf8");
     const seen = await followPage(sites, page, actions);
     expect(seen).toContain("```console");

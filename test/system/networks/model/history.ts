@@ -182,7 +182,7 @@ function firstState(dice: Dice, setup: Setup): State {
   return moveLaptop(dice, state, setup).state;
 }
 
-/** If only one of two sites with the same addresses is mapped, docs/access.md promises less than routers do. */
+/** If only one of two sites with the same addresses is mapped, docs/tasks/access.md promises less than routers do. */
 const mustBeMapped = ({ hasSameAddresses }: Setup, { site, link }: Lan): boolean =>
   hasSameAddresses && site !== "b" && link === "lan0";
 
@@ -198,7 +198,7 @@ function orderFrom(dice: Dice, { hosts, deviceGateways }: Setup): Gateway[] {
   return dice.pick(orders).split(",") as Gateway[];
 }
 
-/** A service between two sites with the same addresses has no effect (docs/services.md). */
+/** A service between two sites with the same addresses has no effect (docs/tasks/services.md). */
 function servicesFrom(dice: Dice, { hasSameAddresses }: Setup): State["services"] {
   const services = dice.pick<State["services"]>([[], [], ["direct"], ["to-hub"], ["direct", "to-hub"]]);
   return services.filter((name) => name === "direct" || !hasSameAddresses);

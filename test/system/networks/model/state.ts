@@ -1,5 +1,5 @@
 /**
- * What the operator has configured, and which gateway has failed. This follows docs/access.md, and uses none of the
+ * What the operator has configured, and which gateway has failed. This follows docs/tasks/access.md, and uses none of the
  * product's code.
  */
 import {

@@ -1,6 +1,6 @@
 /**
  * Handles shared tickets, each of which admits several hosts. Such a ticket is a client without scopes, so every member
- * knows it. Each host signs its own admission with the ticket's key. See section 11.5 of docs/protocol.md.
+ * knows it. Each host signs its own admission with the ticket's key. See section 11.5 of docs/internals/protocol.md.
  */
 import type { ListedTicket } from "@arctic/client/schema";
 import {

@@ -223,7 +223,7 @@ export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
 
 export const FIELDS = Object.keys(ROWS) as Field[];
 
-/** All settings of `arctic-agent`, as `--help` and docs/agent.md list them. */
+/** All settings of `arctic-agent`, as `--help` and docs/reference/agent.md list them. */
 export const SETTINGS: readonly Setting[] = FIELDS.map((field) => ROWS[field]);
 
 /** A setting's key in the configuration file: the variable in lower case, without `ARCTIC_`. */

@@ -1,4 +1,4 @@
-/** Decides when a gateway renews a lease, and how it publishes the ends of leases (docs/protocol.md section 8.4). Pure. */
+/** Decides when a gateway renews a lease, and how it publishes the ends of leases (docs/internals/protocol.md section 8.4). Pure. */
 import type { Millis } from "@arctic/core";
 
 /** The provider's last answer about a person. */

@@ -3,10 +3,10 @@ import type { Operation } from "@arctic/client/schema";
 import { OPERATIONS } from "@arctic/client/schema";
 import { describe, expect, it } from "vitest";
 
-const PATH = new URL("../../../../../docs/api.md", import.meta.url);
+const PATH = new URL("../../../../../docs/reference/api.md", import.meta.url);
 const HEAD = "| route | access | done | license |";
 
-describe("docs/api.md", () => {
+describe("docs/reference/api.md", () => {
   it("lists every route as the code has it", () => {
     const rows = (Object.values(OPERATIONS) as Operation[]).map(rowOf);
     const text = readFileSync(PATH, "utf8");

@@ -159,7 +159,7 @@ describe("devices", () => {
 });
 
 test("the manual's steps give two people the right to revoke everybody", async () => {
-  const manual = readFileSync(new URL("../../../../../docs/operators.md", import.meta.url), "utf8");
+  const manual = readFileSync(new URL("../../../../../docs/tasks/operators.md", import.meta.url), "utf8");
   const steps = manual.match(/(?<=arctic ).*(?= --config shared\.yaml)/g) ?? [];
   const alice = await office.colleague("alice");
   const bob = await office.colleague("bob");

@@ -86,7 +86,7 @@ test("a host's resources are reported with a remedy", () => {
 });
 
 test("the catalog has every code of the data plane, and the manual has every code of the catalog", () => {
-  const page = readFileSync(new URL("../../../../../docs/troubleshooting.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../../../../docs/tasks/troubleshooting.md", import.meta.url), "utf8");
   expect(FAULT_CODES.filter((code) => !(code in CATALOG))).toEqual([]);
   expect(Object.keys(CATALOG).filter((code) => !page.includes(`\`${code}\``))).toEqual([]);
 });

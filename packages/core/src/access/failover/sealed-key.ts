@@ -1,7 +1,7 @@
 /**
  * Encrypts a gateway's private key for devices to another gateway: X25519 between their static transfer keys, HKDF-SHA-256
  * (RFC 5869) and ChaCha20-Poly1305. The cipher's key depends on the public half of the plaintext, so each cipher key encrypts one
- * plaintext, and a constant nonce is safe. docs/protocol.md has the format.
+ * plaintext, and a constant nonce is safe. docs/internals/protocol.md has the format.
  */
 import { ChaCha20Poly1305, hmacSha256 } from "../../crypto/noble-crypto.ts";
 import { x25519, x25519PublicKey } from "../../crypto/x25519.ts";

@@ -1,6 +1,6 @@
 /**
  * What a peer's Pegasus can do, by the version of the link protocol that ALPN has negotiated. Release 0.2 speaks version
- * 2, 0.3 version 3, 0.4 version 4, and 0.5 and 0.6 version 5. See docs/compatibility.md.
+ * 2, 0.3 version 3, 0.4 version 4, and 0.5 and 0.6 version 5. See docs/reference/compatibility.md.
  */
 
 /** The supported versions, newest first. */

@@ -1,7 +1,7 @@
 import net from "node:net";
 
 /**
- * All of Pegasus' uses of private Node APIs. docs/decisions/0001-node.md lists them, and pegasus-socket.test.ts checks
+ * All of Pegasus' uses of private Node APIs. docs/internals/decisions/0001-node.md lists them, and pegasus-socket.test.ts checks
  * each use on the running Node.
  */
 

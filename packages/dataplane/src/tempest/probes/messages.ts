@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { addressFromBytes, addressToBytes, formatCidr, maskAddress, parseCidr } from "../../base/addresses/cidr.ts";
 import { MOST_OFFERED } from "../../plan/desired/plain/plain-networks.ts";
 
-/** The datagrams that gateways exchange inside the tunnel. docs/link-protocol.md describes their format. Pure. */
+/** The datagrams that gateways exchange inside the tunnel. docs/internals/link-protocol.md describes their format. Pure. */
 
 export type ProbeMessage =
   | {

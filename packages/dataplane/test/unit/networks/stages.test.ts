@@ -5,7 +5,7 @@ import { REPAIR_HOOK, STAGES, STEERING_HOOK } from "../../../src/plan/gateway/ru
 import type { Chain } from "../../../src/plan/nftables/nft-objects.ts";
 import { GATEWAYS, stateOfGateway } from "./gateways.ts";
 
-const PAGE = readFileSync(new URL("../../../../../docs/host-ruleset.md", import.meta.url), "utf8");
+const PAGE = readFileSync(new URL("../../../../../docs/reference/host-ruleset.md", import.meta.url), "utf8");
 const STEPS = new Set<string>(STAGES.flatMap(({ steps }) => steps));
 
 /** The cells of each row in the tables below a heading, without backticks. */
@@ -77,7 +77,7 @@ describe.each(tables)("in the table of the gateway $name", ({ chains }) => {
   });
 });
 
-describe("docs/host-ruleset.md", () => {
+describe("docs/reference/host-ruleset.md", () => {
   test("lists each stage with its hook, priority and steps, in their order", () => {
     expect(rowsBelow("Stages")).toEqual(
       STAGES.map(({ name, hook, type, priority, steps }) => [name, hook, type, `${priority}`, steps.join(", ")]),

@@ -5,7 +5,7 @@ import { linkSet, OUR_LINKS, VETH_NAME } from "./expressions.ts";
 
 /**
  * The base chains of the host's table. Each base chain is a stage, which only jumps to its steps in the order given
- * here. A step is a regular chain that one feature contributes. docs/host-ruleset.md explains each stage and step.
+ * here. A step is a regular chain that one feature contributes. docs/reference/host-ruleset.md explains each stage and step.
  *
  * A step drops a packet, translates it, or returns. Only the last step of a stage may `accept`, because accepting skips
  * the later steps.
