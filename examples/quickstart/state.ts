@@ -28,6 +28,15 @@ export async function waitUntilConverged(arctic: Arctic, hosts: readonly string[
   });
 }
 
+/** Waits until the first host finds the cluster converged twice in a row. */
+export async function waitUntilSettled(arctic: Arctic, withinMs: number): Promise<void> {
+  const isConverged = async () => ((await arctic.json("cluster", "status")) as ClusterStatus).converged;
+  await poll(withinMs, async () => {
+    await arctic.json("cluster", "sync");
+    return (await isConverged()) && (await isConverged()) ? undefined : "the cluster has not converged";
+  });
+}
+
 async function differencesAt(arctic: Arctic, host: string, members: number): Promise<string[]> {
   const { converged, totals, differences } = (await arctic.json("cluster", "status", "--peer", host)) as ClusterStatus;
   if (converged && totals.members === members) return [];

@@ -1,12 +1,23 @@
 /** Replicas that share one secret or one invite, and come and go. */
-import { setTimeout as sleep } from "node:timers/promises";
+import { startSteppedClock, type SteppedClock } from "@arctic/testkit/doubles/stepped-clock.ts";
+import { clock } from "../../src/base/clock.ts";
 import { createSecret, memoryBackend, openNode } from "@arctic/host";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { addressOf, kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
 
 const WEB = { host: "10.0.0.5", port: 443 };
 const SHORT = { afterMs: 1_500 };
-const WITHIN = { timeout: 20_000 };
+
+let time: SteppedClock;
+beforeAll(() => {
+  const real = { ...clock };
+  time = startSteppedClock();
+  Object.assign(clock, { elapsedMs: time.elapsedMs, after: time.after });
+  return () => {
+    time.stop();
+    Object.assign(clock, real);
+  };
+});
 
 const server = (options: Parameters<typeof openForTest>[0] = {}) => openForTest({ listen: LOOPBACK, ...options });
 const namesAt = (node: TestNode) =>
@@ -36,8 +47,7 @@ describe("an invite for many nodes", () => {
     ["lasting", false],
   ])("expires or is withdrawn, and its %s members stay", async (_, ephemeral) => {
     const seed = await server();
-    const [expiring, withdrawn] = [seed.invite({ uses: 9, expiresInMs: 3_000 }), seed.invite({ uses: 9 })];
-    const expiresAt = Date.now() + 3_000;
+    const [expiring, withdrawn] = [seed.invite({ uses: 9, expiresInMs: 60_000 }), seed.invite({ uses: 9 })];
     const options = { ephemeral: ephemeral && SHORT };
     const [a, b] = await Promise.all([
       server({ invite: expiring, ...options }),
@@ -45,12 +55,12 @@ describe("an invite for many nodes", () => {
     ]);
     await seed.remove(withdrawn);
     expect(await refusalOf(server({ invite: withdrawn, ...options }))).toBe("withdrawn");
-    await sleep(expiresAt - Date.now());
+    time.skip(60_000);
     expect(await refusalOf(server({ invite: expiring, ...options }))).toBe("expired");
 
     await Promise.all([a.services.put("a", WEB), b.services.put("b", WEB)]);
     const late = await server({ invite: seed.invite() });
-    await expect.poll(() => idsAt(late), WITHIN).toEqual(["a", "b"]);
+    await expect.poll(() => idsAt(late)).toEqual(["a", "b"]);
   });
 
   test("is honoured and withdrawn by a member that its text does not name, after its creator has left", async () => {
@@ -60,7 +70,7 @@ describe("an invite for many nodes", () => {
     await first.synced();
     expect(await seed.leave()).toBe(true);
     const second = await server({ invite, name: "second", seeds: [addressOf(first)] });
-    await expect.poll(() => namesAt(second), WITHIN).toEqual(["first", "second"]);
+    await expect.poll(() => namesAt(second)).toEqual(["first", "second"]);
     await first.remove(invite);
     expect(await refusalOf(server({ invite, seeds: addressOf(first) }))).toBe("withdrawn");
   });
@@ -97,7 +107,7 @@ describe("a secret", () => {
     await Promise.all([a.services.put("a", WEB), b.services.put("b", WEB)]);
     const seeds = [addressOf(a).replace("127.0.0.1", "localhost"), addressOf(b)].join(", ");
     const c = await server({ secret, name: "c", seeds });
-    for (const node of [a, b, c]) await expect.poll(() => idsAt(node), WITHIN).toEqual(["a", "b"]);
+    for (const node of [a, b, c]) await expect.poll(() => idsAt(node)).toEqual(["a", "b"]);
     expect(namesAt(a)).toEqual(["a", "b", "c"]);
   });
 
@@ -119,25 +129,25 @@ describe("the life cycle", () => {
     const leaving = await server({ secret, seeds: addressOf(seed) });
     const dying = await server({ secret, name: "dying", seeds: addressOf(seed), ephemeral: SHORT });
     await Promise.all([leaving.services.put("leaving", WEB), dying.services.put("dying", WEB)]);
-    await expect.poll(() => idsAt(seed), WITHIN).toEqual(["dying", "leaving"]);
+    await expect.poll(() => idsAt(seed)).toEqual(["dying", "leaving"]);
     expect(await leaving.leave()).toBe(true);
     expect([namesAt(seed), idsAt(seed)]).toEqual([["dying", "seed"], ["dying"]]);
     await dying.close();
-    await expect.poll(() => [namesAt(seed), idsAt(seed), heldBy(seed)], WITHIN).toEqual([["seed"], [], before]);
+    await expect.poll(() => [namesAt(seed), idsAt(seed), heldBy(seed)]).toEqual([["seed"], [], before]);
   });
 
   test("a partitioned node is forgotten, and returns with its records although its invite has expired", async () => {
     const founder = await server();
-    const invite = founder.invite({ uses: 2, expiresInMs: 3_000 });
+    const invite = founder.invite({ uses: 2, expiresInMs: 60_000 });
     const [a, b] = await Promise.all([server({ invite, ephemeral: SHORT }), server({ invite, ephemeral: SHORT })]);
     await Promise.all([a.services.put("a", WEB), b.services.put("b", WEB)]);
-    for (const node of [a, b]) await expect.poll(() => idsAt(node), WITHIN).toEqual(["a", "b"]);
+    for (const node of [a, b]) await expect.poll(() => idsAt(node)).toEqual(["a", "b"]);
     await founder.leave();
     b.setOnline(false);
-    await expect.poll(() => [idsAt(a), idsAt(b)], WITHIN).toEqual([["a"], ["b"]]);
-    await sleep(2_000);
+    await expect.poll(() => [idsAt(a), idsAt(b)]).toEqual([["a"], ["b"]]);
+    time.skip(60_000);
     b.setOnline(true);
-    for (const node of [a, b]) await expect.poll(() => idsAt(node), WITHIN).toEqual(["a", "b"]);
+    for (const node of [a, b]) await expect.poll(() => idsAt(node)).toEqual(["a", "b"]);
   });
 
   test("a forgotten node is warned if no member remembers it, and its invite has ended", async () => {
@@ -147,13 +157,13 @@ describe("the life cycle", () => {
     const warnings: string[] = [];
     const node = await openForTest({ invite, ephemeral: SHORT, onWarning: ({ code }) => warnings.push(code) });
     node.setOnline(false);
-    await expect.poll(() => seed.peers(), WITHIN).toHaveLength(1);
+    await expect.poll(() => seed.peers()).toHaveLength(1);
     await seed.remove(invite);
     await seed.close();
     const restarted = await server({ store });
     node.setOnline(true);
     node.connect(addressOf(restarted));
-    await expect.poll(() => warnings, WITHIN).toEqual(["not_admitted"]);
+    await expect.poll(() => warnings).toEqual(["not_admitted"]);
     expect(restarted.peers()).toHaveLength(1);
   });
 
@@ -172,7 +182,7 @@ describe("the life cycle", () => {
     const [old, next] = [await server({ invite }), await server({ invite })];
     await next.synced();
     await next.remove(old.id, "replaced");
-    await expect.poll(() => refusalOf(old.services.put("web", WEB)), WITHIN).toContain("(replaced)");
+    await expect.poll(() => refusalOf(old.services.put("web", WEB))).toContain("(replaced)");
     await expect(next.remove(seed.id)).rejects.toMatchObject({ code: "decision_without_right" });
   });
 
@@ -182,7 +192,7 @@ describe("the life cycle", () => {
       const old = await server({ invite: seed.invite() });
       await old.close();
       const script = await openForTest({ invite: seed.invite({ as: "admin" }) });
-      await expect.poll(() => script.peers().some(({ id }) => id === old.id), { ...WITHIN, interval: 1 }).toBe(true);
+      await expect.poll(() => script.peers().some(({ id }) => id === old.id), { interval: 1 }).toBe(true);
       await script.remove(old.id);
       await script.close();
       expect(seed.peers().map(({ id }) => id)).not.toContain(old.id);
@@ -199,9 +209,9 @@ describe("the life cycle", () => {
       absent.setOnline(false);
       const [isHeard] = await Promise.all([other.leave(), other.close()]);
       expect(isHeard).toBe(true);
-      await expect.poll(() => seed.peers().map(({ id }) => id), { ...WITHIN, interval: 5 }).not.toContain(other.id);
+      await expect.poll(() => seed.peers().map(({ id }) => id), { interval: 5 }).not.toContain(other.id);
       // Let gossip finish, because it offers the latest records on a new link, too.
-      await sleep(200);
+      await time.pass(200);
       absent.setOnline(true);
       absent.connect(addressOf(seed));
       expect(await absent.synced()).toBe(true);
@@ -243,7 +253,7 @@ describe("the life cycle", () => {
     await Promise.all([seed.close(), lasting.close()]);
     const again = await openNode({ kinds, store, connection: addressOf(late) });
     onTestFinished(() => again.close());
-    await expect.poll(() => refusalOf(again.services.put("web", WEB)), WITHIN).toContain("was removed");
+    await expect.poll(() => refusalOf(again.services.put("web", WEB))).toContain("was removed");
     expect(await refusalOf(server({ invite: used, seeds: addressOf(late) }))).toBe("refused");
     expect(namesAt(late)).toEqual(["", "lasting", "late"]);
   }, 90_000);
@@ -276,10 +286,10 @@ describe("the life cycle", () => {
       expect(seed.core.node.registry.live("forgotten!")).toHaveLength(1);
 
       absent.setOnline(true);
-      for (const node of [absent, seed]) await expect.poll(() => namesAt(node), WITHIN).toEqual(["absent", "seed"]);
+      for (const node of [absent, seed]) await expect.poll(() => namesAt(node)).toEqual(["absent", "seed"]);
       const again = await openNode({ kinds, store, seeds });
       onTestFinished(() => again.close());
-      await expect.poll(() => refusalOf(again.services.put("web", WEB)), WITHIN).toContain("was removed");
+      await expect.poll(() => refusalOf(again.services.put("web", WEB))).toContain("was removed");
       expect(namesAt(seed)).toEqual(["absent", "seed"]);
     },
     90_000,

@@ -21,6 +21,7 @@ import {
   SCOPES,
   startIdentityProvider,
 } from "@arctic/testkit/sign-in/identity-provider.ts";
+import { startSteppedClock, type SteppedClock } from "@arctic/testkit/doubles/stepped-clock.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { DelegationInput, Person } from "../../../src/api/client/index.ts";
 import { signInPath } from "../../../src/storage/state/agent-files.ts";
@@ -32,6 +33,7 @@ const dataplane = startScriptedDataplane(join(folder, "0.sock"), reportWith(["10
 const otherDataplane = startScriptedDataplane(join(folder, "1.sock"), reportWith(["10.2.0.1/24"]));
 /** The enrolment records that have reached the other peer. */
 const gossiped: SignedRecord[] = [];
+let clock: SteppedClock;
 let cluster: TestCluster;
 let gateway: TestMember;
 let other: TestMember;
@@ -77,6 +79,7 @@ async function enrolled(login: string, groups = ["corp-staff"]): Promise<PageVis
 }
 
 beforeAll(async () => {
+clock = startSteppedClock();
   dataplane.devicePort = 51_841;
   dataplane.deviceReport = { history: { handshakes: {}, complete_since: new Date(0).toISOString() } };
   otherDataplane.devicePort = 51_841;
@@ -85,6 +88,7 @@ beforeAll(async () => {
   cluster = await startLoopbackCluster(
     2,
     (index) => ({
+clock,
       onNotice: (notice) => {
         if (index === 1 && notice.type === "applied")
           gossiped.push(...notice.records.filter(({ kind }) => kind === ENROLMENTS));
@@ -111,6 +115,7 @@ afterEach(() => void Object.assign(provider.behaviour, usual));
 afterAll(async () => {
   await cluster?.remove();
   await provider?.stop();
+clock?.stop();
   dataplane.close();
   otherDataplane.close();
   rmSync(folder, { recursive: true, force: true });
