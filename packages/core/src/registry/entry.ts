@@ -30,7 +30,7 @@ export class RegistryEntry implements Hashed {
   readonly isUnderstood: boolean;
   /**
    * True for a record that receivers refuse as malformed. The record stays readable, but it is neither hashed nor sent.
-   * Only releases before 0.5 stored such writes.
+   * Such a record can only come from the store.
    */
   readonly isLocal: boolean;
   #chars: number | undefined;

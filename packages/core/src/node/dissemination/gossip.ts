@@ -45,8 +45,10 @@ export class Gossip {
   /** Queues a record that became current. `from` is the link on which it arrived, if any. */
   add({ key, record }: RegistryEntry, from: LinkId | undefined, isUrgent: boolean): void {
     const link = from === undefined ? undefined : this.#state.links.get(from);
-    // A newcomer's lease and address must also reach the members that it has yet to meet.
-    if (link?.peer === record.owner && record.kind.startsWith("app.") && this.#reports.neighboursOf(link)?.size) {
+    // A newcomer's lease and address must also reach the members that it has yet to meet. Its data must not overtake them.
+    const isNewcomer = this.#holdersByKey.has(recordKey({ kind: "peer", owner: record.owner, id: record.owner }));
+    const isData = record.kind.startsWith("app.") && !isNewcomer;
+    if (link?.peer === record.owner && isData && this.#reports.neighboursOf(link)?.size) {
       const keys = this.#toRelay.get(link) ?? [];
       this.#toRelay.set(link, keys);
       keys.push(key);

@@ -43,6 +43,7 @@ export class Apply {
   #equivocations = 0;
   /** The time against which the records of the current frame are checked for expiry. */
   #expiresBy = 0;
+  #verified: ReadonlySet<SignedRecord> | undefined;
 
   constructor(state: NodeState, events: ApplyEvents) {
     this.#state = state;
@@ -94,6 +95,16 @@ export class Apply {
   applyDecisions(records: readonly SignedRecord[]): Rejection | undefined {
     const rejections = this.applyAll(records, undefined, records.length);
     return rejections.find(({ code }) => code !== "record_held" && code !== "record_superseded");
+  }
+
+  /** Like `applyDecisions`, for records whose signatures the caller has just verified. */
+  applyVerified(records: readonly SignedRecord[]): Rejection | undefined {
+    this.#verified = new Set(records);
+    try {
+      return this.applyDecisions(records);
+    } finally {
+      this.#verified = undefined;
+    }
   }
 
   /** Makes a checked record current. `hash`: its content hash. */
@@ -177,7 +188,10 @@ export class Apply {
     const isFirstOfItsState = held === undefined || (isTombstone(record) && !isTombstone(held.record));
     const quota: QuotaResult = isFirstOfItsState ? checkQuota(this.#state, record, kind) : { type: "free" };
     if (quota.type === "full" && held === undefined) return err("record_quota", `${record.kind}: ${quota.limit}`);
-    if (!isSignedBy(crypto, "record", publicKey, record as unknown as JsonObject, signed.value))
+    if (
+      !this.#verified?.has(record) &&
+      !isSignedBy(crypto, "record", publicKey, record as unknown as JsonObject, signed.value)
+    )
       return err("record_signature_invalid");
     if (!isKnownKey && !isAcceptableKey(publicKey, crypto))
       return err("record_key_mismatch", "the key is not acceptable");

@@ -55,7 +55,7 @@ export function applyOperatorDecisions(
       "write_refused",
       `it would void decisions that are dated up to ${rfc3339FromMs(latestOf(voided))}: set the clock, or specify the time until which they stay valid`,
     );
-  return apply.applyDecisions(records);
+  return apply.applyVerified(records);
 }
 
 /** The date of the latest decision that a key of the client signed, or that gave it a key. */
