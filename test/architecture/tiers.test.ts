@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
 import { filesOf, findFiles, PROJECTS, REAL_CLUSTER, SYSTEM_TIER, TIERS, type Tier } from "../tiers.ts";
 
-const filesIn = (tier: Tier) => PROJECTS.flatMap((project) => filesOf(project, tier));
+/** A project with a layout repeats files of the other projects. */
+const filesIn = (tier: Tier) =>
+  PROJECTS.filter(({ layout }) => layout === undefined).flatMap((project) => filesOf(project, tier));
 
 test("every test file runs exactly once, in npm test or in npm run test:system", () => {
   const name = "*.{test,spec}.{ts,tsx,mts,js,mjs}";

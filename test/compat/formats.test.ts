@@ -21,13 +21,13 @@ import { restore } from "../../packages/agent/src/storage/state/restore.ts";
 import { MIGRATIONS } from "../../packages/agent/src/storage/store/migrations.ts";
 import { loginTicketFrom, sharedTicketFrom } from "../../packages/cli/src/ticket/ticket.ts";
 import { clientSecretOf, proofOf } from "../../packages/client/src/portable/ticket.ts";
-import { KnownRates } from "../../packages/dataplane/src/paths/activity/known-rates.ts";
 import { createLog } from "../../packages/dataplane/src/base/linux/log.ts";
 import { openStateDir } from "../../packages/dataplane/src/base/linux/state-dir.ts";
 import { readPlan } from "../../packages/dataplane/src/kernel/reconcile/state-files.ts";
+import { FlowFile } from "../../packages/dataplane/src/monitoring/traffic/flow-file.ts";
+import { KnownRates } from "../../packages/dataplane/src/paths/activity/known-rates.ts";
 import { HandshakeLog } from "../../packages/dataplane/src/tempest/devices/handshake-log.ts";
 import { storedOffersSchema } from "../../packages/dataplane/src/tempest/probes/offers.ts";
-import { FlowFile } from "../../packages/dataplane/src/monitoring/traffic/flow-file.ts";
 import { openTeam } from "../../packages/team/src/index.ts";
 import { type Sample, unpack } from "./unpack.ts";
 
@@ -92,8 +92,8 @@ it("an agent opens a link history of version 1", () => {
   expect(recorder.query({ since, withPoints: true })).toMatchObject(history);
 });
 
-it("an agent opens the sign-in secrets of version 1, with the token that a killed agent stored last", () => {
-  const { at, json } = open("sign-in-1");
+it.each([1, 2])("an agent opens the sign-in secrets of version %i, with a killed agent's last token", (version) => {
+  const { at, json } = open(`sign-in-${version}`);
   const { client, secret, renewals } = json("expected.json");
   const store = new SecretStore(at("sign-in.sqlite"), silentLog);
   onTestFinished(() => store.close());
@@ -102,7 +102,8 @@ it("an agent opens the sign-in secrets of version 1, with the token that a kille
   expect(store.secretOf({ ...client, issuer: "https://other.example" })).toBeUndefined();
   expect(Object.fromEntries(store.renewals)).toMatchObject(renewals);
   expect(store.renewals.size).toBe(Object.keys(renewals).length);
-  for (const { signedInAt, renewedAt } of store.renewals.values()) expect(signedInAt).toBe(renewedAt);
+  for (const [id, { signedInAt, renewedAt }] of store.renewals)
+    expect(signedInAt).toBe(renewals[id].signedInAt ?? renewedAt);
 });
 
 it("an agent opens the state of 0.5, with its revoked keys, device files and failover", async () => {

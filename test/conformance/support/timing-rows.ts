@@ -9,7 +9,7 @@ export function timingRows(): readonly (readonly [what: string, value: string])[
     ["a heartbeat is sent", "every 60 s"],
     [
       "own records are offered",
-      `after every ${LIMITS.ownRecordsOfferedEvery}th heartbeat: all at first, then ${LIMITS.ownRecordsOfferedAgain} in turn`,
+      `after every ${LIMITS.ownRecordsOfferedEvery}th heartbeat: ${LIMITS.ownRecordsOfferedFirst.toLocaleString("en-US")} at first, then ${LIMITS.ownRecordsOfferedAgain} in turn`,
     ],
     [
       "a ping is sent",

@@ -30,6 +30,11 @@ def _exactly_256(check):
     return lambda value: list_of(check, 256)(value) and len(value) == 256
 
 
+def _is_range(value):
+    return any(characters("0123456789abcdef", digits)(value) for digits in range(2, 8))
+
+
+RANGES = list_of(tuple_of(_is_range, text(11 * 1024)), 256)
 INVITATION = obj(cluster_id=id_of("clu"), records=list_of(any_value, 1024))
 
 MESSAGES = {
@@ -53,7 +58,8 @@ MESSAGES = {
     "push": obj(records=records),
     "offer": obj(entries=list_of(tuple_of(short, owner, short, integer(1)), MOST)),
     "want": obj(keys=list_of(tuple_of(short, owner, short), MOST)),
-    "buckets": obj(group=group, hashes=_exactly_256(short_hash), is_answer=boolean),
+    "buckets": obj(group=group, hashes=_exactly_256(short_hash), is_answer=boolean, has_ranges=optional(boolean)),
+    "ranges": obj(group=group, split=RANGES, listed=RANGES, is_answer=boolean),
     "ping": obj(nonce=short),
     "pong": obj(nonce=short, hashes=optional(hashes)),
     "voucher": obj(voucher=document),

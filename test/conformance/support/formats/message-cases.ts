@@ -168,6 +168,14 @@ export const MESSAGES: readonly {
       is_answer: [[true], ["true", 0, null]],
     },
   },
+  {
+    message: { type: "ranges", group: "peers", split: [], listed: [["0a", "AAAAAAAAAAA"]], is_answer: false },
+    changes: {
+      group: GROUP,
+      listed: [[[["0123abc", ""]]], [[["0", ""]], [["0A", ""]], [["0123abcd", ""]], null]],
+      is_answer: [[true], [null]],
+    },
+  },
   { message: { type: "ping", nonce: "n-1" }, changes: { nonce: SHORT } },
   {
     message: { type: "pong", nonce: "n-1", hashes },

@@ -94,6 +94,7 @@ describe("each route of the API", () => {
       .replace("{peer_id}", made.peer_id)
       .replace("{service_id}", createId("svc", crypto, Date.now()))
       .replace("{route_id}", "1")
+      .replace("tests/{id}", "tests/none")
       .replace("{person_id}", "0".repeat(24))
       .replace("{name}", "web")
       .replace("{id}", made.peer_id)

@@ -276,7 +276,7 @@ export const signInOperations = {
     access: write.access,
     isAboutItself: true,
     path: "/v1/sign-in/gateway/tests/{id}",
-    params: z.strictObject({ id: z.string().max(64) }),
+    params: z.strictObject({ id: z.string().regex(/^[\w-]{1,64}$/) }),
     summary: "The results of a trial sign-in",
     reply: signInTestSchema,
   },

@@ -66,11 +66,11 @@ test("only known files give nft a table, so a new table cannot bypass these test
   );
   expect(loading.sort()).toEqual([
     // These two only try which modules and objects the kernel has.
-    "diagnose/kernel-modules.ts",
-    "nftables/udp-timeouts.ts",
-    "reconcile/return-path-keeper.ts",
-    "reconcile/table-writer.ts",
-    "uplinks/quick-table.ts",
+    "kernel/reconcile/return-path-keeper.ts",
+    "kernel/reconcile/table-writer.ts",
+    "monitoring/diagnose/kernel-modules.ts",
+    "paths/uplinks/quick-table.ts",
+    "plan/nftables/udp-timeouts.ts",
   ]);
 });
 
