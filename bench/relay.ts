@@ -40,7 +40,9 @@ async function main(): Promise<void> {
         const second = await rateOf(sites, openFrom, to, streams);
         const relayed = await rateOf(sites, from, to, streams);
         const name = `two uplinks of ${distance} ms: ${streams === "1" ? "one stream" : "ten streams"}`;
-        rows.push(row(name, "Mbit/s", relayed, "the slower hop", Math.min(first, second), { atLeast: 0.8 }));
+        rows.push(
+          row(name, "Mbit/s", relayed, "the slower hop", Math.min(first, second), { atLeast: 0.8, limit: 0.6 }),
+        );
       }
     }
     report(rows);

@@ -19,7 +19,7 @@ import { limited, type Row, report, row, withBaseline } from "./support/report.t
 import { SERVERS, wanTestbed } from "./wan/testbed.ts";
 
 /**
- * Compares this checkout's data planes with those of 0.2 (or `--from COMMIT`): on a LAN, with idle flows, and on the
+ * Compares this checkout's data planes with those of the last release (or `--from COMMIT`): on a LAN, with idle flows, and on the
  * paths of `wan`. The part `site` needs a release that has networks, so it runs only on request.
  */
 
@@ -68,7 +68,7 @@ async function lan(open: Open): Promise<Row[]> {
       unit: "µs",
       rounds: sparse,
       of: ({ cpuMicroseconds }) => cpuMicroseconds,
-      target: { atMost: 1.05 },
+      target: { atMost: 1.05, limit: 1.15 },
     }),
     connectionRow("LAN: new connections", connections, ours, release, 0.95),
     connectionRow("LAN: new connections to a busy server", toBusyServer, ours, release, 0.95),

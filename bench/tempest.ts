@@ -8,6 +8,7 @@ import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
 import { requestContender } from "./dataplane/tcp-contenders.ts";
 import { namespacesOf, SERVICE, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
 import { rawTunnelTestbed, tempestTestbed } from "./dataplane/tunnel-testbeds.ts";
+import type { Target } from "./support/report.ts";
 import { limited, type Row, report, row } from "./support/report.ts";
 
 /**
@@ -44,19 +45,23 @@ async function measureBoth(open: Open, wireguardFile?: string) {
 async function withOffloads(open: Open): Promise<Row[]> {
   const file = join(await ensureUnpacked("wireguard-go"), "usr/bin/wireguard-go");
   const { tempest, raw, rounds } = await measureBoth(open, file);
-  const stream = { name: "one TCP stream with `--no-proxy` and offloads", unit: "Mbit/s", target: { atLeast: 0.85 } };
+  const stream = {
+    name: "one TCP stream with `--no-proxy` and offloads",
+    unit: "Mbit/s",
+    target: { atLeast: 0.85, limit: 0.5 },
+  };
   return [medianRow({ ...stream, rounds, ours: tempest.name, rival: raw.name, of: ({ mbps }) => mbps })];
 }
 
 async function compare(open: Open): Promise<Row[]> {
   const { tempest, raw, rounds } = await measureBoth(open);
-  const rowOf = (name: string, unit: string, of: (value: Measured) => number, target: { atLeast: number }) =>
+  const rowOf = (name: string, unit: string, of: (value: Measured) => number, target: Target) =>
     medianRow({ name, unit, rounds, ours: tempest.name, rival: raw.name, of, target });
   const added = rounds
     .map(({ byName }) => (byName.get(tempest.name)?.echoMs ?? NaN) - (byName.get(raw.name)?.echoMs ?? NaN))
     .sort((a, b) => a - b)[Math.floor(rounds.length / 2)];
   return [
-    rowOf("one TCP stream with `--no-proxy`", "Mbit/s", ({ mbps }) => mbps, { atLeast: 0.85 }),
+    rowOf("one TCP stream with `--no-proxy`", "Mbit/s", ({ mbps }) => mbps, { atLeast: 0.85, limit: 0.5 }),
     rowOf("the tunnel processes' CPU", "CPU-s/GB", ({ cpuPerGb }) => cpuPerGb, { atLeast: 0 }),
     rowOf("small UDP echoes", "echoes/s", ({ datagramsPerSecond }) => datagramsPerSecond, { atLeast: 0 }),
     row("bytes added to a packet", "bytes", await addedBytes(tempest), raw.name, await addedBytes(raw), { atMost: 1 }),

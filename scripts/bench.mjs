@@ -8,33 +8,55 @@ import { withBuiltRelease } from "./support/release.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
-/** `npm run bench -- NAME [FLAGS]`: runs bench/NAME.ts or bench/NAME/main.ts. Without a name it lists the benchmarks. */
+/** Further programs of a benchmark, which answer the same question. A part's name also works by itself. */
+const BENCH_BY_PART = new Map([
+  ["memory", "pegasus"],
+  ["steady", "pegasus"],
+  ["limits", "pegasus"],
+  ["kernel", "access"],
+  ["link-history", "monitoring"],
+  ["team-scale", "team"],
+]);
+
+/** `npm run bench -- NAME [PART] [FLAGS]`: runs bench/NAME.ts, or a program in bench/NAME. Without a name it lists the benchmarks. */
 await main(async () => {
-  const [name, ...flags] = process.argv.slice(2).filter((word) => word !== "--record");
+  const words = process.argv.slice(2).filter((word) => word !== "--record");
+  const [name, ...flags] = BENCH_BY_PART.get(words[1]) === words[0] ? words.slice(1) : words;
   const fileByName = benches();
   const names = [...fileByName.keys()].sort();
   if (name === undefined) {
-    process.stdout.write(`npm run bench -- NAME [--json] [--record]\n\n${names.map((one) => `  ${one}\n`).join("")}`);
+    process.stdout.write(`npm run bench -- NAME [PART] [--json] [--record]\n\n${names.map(lineOf).join("")}`);
     return 0;
   }
-  if (!names.includes(name)) throw new Failure(`There is no bench "${name}". There are: ${names.join(", ")}.`);
-  const page = process.argv.includes("--record") ? recordedPage(fileByName.get(name), flags) : undefined;
+  const whole = BENCH_BY_PART.get(name);
+  const file = whole === undefined ? fileByName.get(name) : `bench/${whole}/${name}.ts`;
+  if (file === undefined) throw new Failure(`There is no bench "${name}". There are: ${names.join(", ")}.`);
+  const mark = whole === undefined ? flags : [name, ...flags];
+  const page = process.argv.includes("--record") ? recordedPage(fileByName.get(whole ?? name), mark) : undefined;
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
-  // The default baseline is release 0.2, with which their pages compare.
-  const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags, "6a5ae964") : flags;
+  // The goals for large teams are ratios to release 0.2.
+  const baseline = name === "team-scale" ? "6a5ae964" : undefined;
+  const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags, baseline) : flags;
   // Test hosts default to CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
   process.env.ARCTIC_TEST_CONGESTION ??= "kernel";
   const output = [];
   const run = () =>
-    runPinnedNode(["--conditions=arctic-source", "--expose-gc", fileByName.get(name), ...args], {
+    runPinnedNode(["--conditions=arctic-source", "--expose-gc", file, ...args], {
       onOutput: (part) => output.push(part),
     });
   const code = await step(`bench ${name}`, run, (exitCode) => exitCode === 0);
   const text = Buffer.concat(output).toString();
   process.stdout.write(text);
-  if (page !== undefined) writeFileSync(page, withRecordedTables(readFileSync(page, "utf8"), flags, text));
+  if (page === undefined) return code;
+  writeFileSync(page, withRecordedTables(readFileSync(page, "utf8"), mark, text));
+  await runPinnedNode(["bench/summary/generate.ts"]);
   return code;
 });
+
+function lineOf(name) {
+  const parts = [...BENCH_BY_PART].flatMap(([part, whole]) => (whole === name ? part : []));
+  return parts.length === 0 ? `  ${name}\n` : `  ${name} [${parts.join(" | ")}]\n`;
+}
 
 function recordedPage(file, flags) {
   const page = file.replace(/main\.ts$/, "README.ts").replace(/\.ts$/, ".md");

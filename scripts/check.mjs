@@ -36,6 +36,7 @@ function checks() {
       find: tool("dependency-cruiser/bin/dependency-cruiser.mjs", "packages", "--config"),
     },
     { message: "exports, commands, flags and routes of each release", find: program("scripts/released/main.mjs") },
+    { message: "the headline figures are the recorded ones", find: program("bench/summary/generate.ts", "--check") },
     { message: "unused files, exports, dependencies (knip)", find: tool("knip/bin/knip.js") },
     ...packageNames.flatMap((name) => [
       {

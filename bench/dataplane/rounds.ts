@@ -1,3 +1,4 @@
+import type { Target } from "../support/report.ts";
 import { type Row, row } from "../support/report.ts";
 import { foreignBetween, type Load, loadNow } from "./load.ts";
 
@@ -63,7 +64,7 @@ export interface MedianRow<T> {
   readonly ours: string;
   readonly rival: string;
   readonly of: (value: T) => number;
-  readonly target: { atLeast: number } | { atMost: number };
+  readonly target: Target;
 }
 
 /** Chooses the round with the median ratio, so that both values of a row come from the same round. */

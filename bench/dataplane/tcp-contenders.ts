@@ -1,3 +1,4 @@
+import type { Target } from "../support/report.ts";
 import { loadNow, secondsBetween } from "./load.ts";
 import { type Contender, medianRow, type Round } from "./rounds.ts";
 import { ECHO_PORT, NODE, namespacesOf, program, type Testbed } from "./testbeds.ts";
@@ -97,8 +98,6 @@ export async function warmed<T>(contenders: readonly Contender<T>[]): Promise<re
 export const traffic = ({ world }: Testbed, role: string, amount: string): Promise<string> =>
   world.inside("client", ...NODE, program("traffic"), role, SERVER, String(ECHO_PORT), amount);
 
-type Target = { atLeast: number } | { atMost: number };
-
 export const bulkRow = (name: string, rounds: readonly Round<Bulk>[], ours: Testbed, rival: Testbed, target: Target) =>
   medianRow({ name, unit: "Gbit/s", rounds, ours: ours.name, rival: rival.name, of: ({ gbps }) => gbps, target });
 /** This row has no target. The CPU time per byte explains the throughput. */
@@ -118,6 +117,7 @@ export const connectionRow = (
   ours: Testbed,
   rival: Testbed,
   atLeast: number,
+  limit = atLeast,
 ) =>
   medianRow({
     name,
@@ -126,5 +126,5 @@ export const connectionRow = (
     ours: ours.name,
     rival: rival.name,
     of: ({ perSecond }) => perSecond,
-    target: { atLeast },
+    target: { atLeast, limit },
   });

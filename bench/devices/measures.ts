@@ -58,7 +58,17 @@ export async function rateRows(testbed: Testbed, { rounds: wanted, seconds }: Si
   const contenders = [contender(ours, "laptop"), contender(rival, "kiosk")];
   const rounds = await interleave(contenders, { namespaces, wanted, most: 2 * wanted });
   const name = "a device's download from its gateway's LAN";
-  return [medianRow({ name, unit: "Mbit/s", rounds, ours, rival, of: (mbit) => mbit, target: { atLeast: 0.85 } })];
+  return [
+    medianRow({
+      name,
+      unit: "Mbit/s",
+      rounds,
+      ours,
+      rival,
+      of: (mbit) => mbit,
+      target: { atLeast: 0.85, limit: 0.75 },
+    }),
+  ];
 }
 
 async function connectBare({ sites }: Testbed): Promise<void> {

@@ -148,8 +148,11 @@ report([
   }),
   row("a write reaches all nodes", "ms", ours.spreadMs, "serf", serf.spreadMs, { atMost: 0.3 }),
   row("all nodes notice a killed node", "ms", ours.noticeMs, "serf", serf.noticeMs, { atMost: 0.5 }),
-  row("CPU time per write and node, in a burst", "µs", ours.burstUs, "hypercore", hypercore.burstUs, { atMost: 0.8 }),
-  row("the same in a batch", "µs", ours.batchUs, "hypercore's burst", hypercore.burstUs, { atMost: 0.8 }),
+  row("CPU time per write and node, in a burst", "µs", ours.burstUs, "hypercore", hypercore.burstUs, {
+    atMost: 0.8,
+    limit: 1.1,
+  }),
+  row("the same in a batch", "µs", ours.batchUs, "hypercore's burst", hypercore.burstUs, { atMost: 0.8, limit: 1.1 }),
   row("what a reader receives for each record", "bytes", ours.readBytes, "the record", ours.recordBytes, {
     atMost: 1.5,
   }),

@@ -94,9 +94,9 @@ function targetsOf(runs: Runs<Figure>, line: LatencyLine, load: Load): Row[] {
   const compare = (what: string, unit: string, name: Figure, target: Parameters<typeof row>[5]): Row =>
     row(`${line.name}, ${load}: ${what}`, unit, runs.median(arctic, name), "BBR", runs.median(bbr, name), target);
   return [
-    compare("call", "ms", "callMs", { atMost: line.maxDelayRatio }),
-    compare("shell", "ms", "shellMs", { atMost: line.maxDelayRatio }),
-    compare("rate", "Mbit/s", "mbit", { atLeast: MIN_RATE_RATIO }),
+    compare("call", "ms", "callMs", { atMost: line.maxDelayRatio, limit: 1.6 * line.maxDelayRatio }),
+    compare("shell", "ms", "shellMs", { atMost: line.maxDelayRatio, limit: 1.6 * line.maxDelayRatio }),
+    compare("rate", "Mbit/s", "mbit", { atLeast: MIN_RATE_RATIO, limit: 0.7 }),
   ];
 }
 

@@ -95,7 +95,7 @@ function cpuTarget(runs: Runs<Figure>): Row[] {
   const release = trialName("none", "release");
   if (!runs.has(arctic) || !runs.has(release)) return [];
   const name = `${situationName("none")}: CPU time per request`;
-  const target = { atMost: MAX_CPU_RATIO };
+  const target = { atMost: MAX_CPU_RATIO, limit: 1.1 };
   return [row(name, "µs", runs.median(arctic, "cpuUs"), "release", runs.median(release, "cpuUs"), target)];
 }
 

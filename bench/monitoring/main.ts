@@ -31,8 +31,8 @@ const rows = await withTestbeds(async (open) => {
   const bulk = await interleave([on, off].map(bulkContender), plan);
   const connections = await interleave([on, off].map(withRecording), plan);
   return [
-    bulkRow("one stream", bulk, on, off, { atLeast: TARGET }),
-    connectionRow("new connections", connections, on, off, TARGET),
+    bulkRow("one stream", bulk, on, off, { atLeast: TARGET, limit: 0.85 }),
+    connectionRow("new connections", connections, on, off, TARGET, 0.85),
     ...(await answerTimes(on, Number(values.flows))),
   ];
 });

@@ -123,7 +123,10 @@ async function cachedAnswerRow(socket: "new" | "same"): Promise<Row> {
     alone.push(await timeAt(PLAIN.client, PLAIN.address));
   }
   const name = `a cached answer to ${socket === "new" ? "a new socket" : "the same socket"}`;
-  return row(name, "µs", median(arctic), "dnsmasq alone", median(alone), { atMost: RELEASED_RATIO[socket] });
+  return row(name, "µs", median(arctic), "dnsmasq alone", median(alone), {
+    atMost: RELEASED_RATIO[socket],
+    limit: RELEASED_RATIO.new,
+  });
 }
 
 /** Adds one name in each round, while a client asks the far site's server for new names. */

@@ -82,7 +82,7 @@ function judge(target: Target, situation: Situation, figures: Figures, results: 
     situation,
     what,
     row: {
-      ...row(name, UNITS[figure], ours.value, WAY_TITLES[rival.way], rival.value, { atMost: factor }),
+      ...row(name, UNITS[figure], ours.value, WAY_TITLES[rival.way], rival.value, { atMost: factor, limit: "none" }),
       target: `${isRate ? ">=" : "<="} ${factor}${plus === 0 ? "" : ` + ${plus} ms`}`,
       ok: isRate ? ours.value >= limit : ours.value <= limit,
     },

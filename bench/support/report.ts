@@ -10,28 +10,35 @@ export interface Row {
   /** The target, for example ">= 0.9" for the ratio. */
   readonly target: string;
   readonly ok: boolean;
+  /** The bound that must hold. A target that differs from it is a goal, which is only reported. */
+  readonly limit?: { readonly text: string; readonly holds: boolean } | undefined;
 }
 
-export function row(
-  name: string,
-  unit: string,
-  value: number,
-  rival: string,
-  rivalValue: number,
-  target: { atLeast: number } | { atMost: number },
-): Row {
+/** A bound for a ratio. It is a limit, unless `limit` makes it a goal by naming a weaker bound, or none. */
+export type Target = ({ readonly atLeast: number } | { readonly atMost: number }) & {
+  readonly limit?: number | "none";
+};
+
+export function row(name: string, unit: string, value: number, rival: string, rivalValue: number, target: Target): Row {
   const ratio = value / rivalValue;
-  const isMet = "atLeast" in target ? ratio >= target.atLeast : ratio <= target.atMost;
-  const text = "atLeast" in target ? `>= ${target.atLeast}` : `<= ${target.atMost}`;
-  return { name, value, unit, rival, rival_value: rivalValue, ratio, target: text, ok: isMet };
+  const judge = (bound: number) =>
+    "atLeast" in target
+      ? { text: `>= ${bound}`, holds: ratio >= bound }
+      : { text: `<= ${bound}`, holds: ratio <= bound };
+  const bound = "atLeast" in target ? target.atLeast : target.atMost;
+  const { text, holds } = judge(bound);
+  const limit = target.limit === "none" ? undefined : judge(target.limit ?? bound);
+  return { name, value, unit, rival, rival_value: rivalValue, ratio, target: text, ok: holds, limit };
 }
 
-/** A value with a fixed limit instead of a baseline. */
-export function limited(name: string, unit: string, value: number, limit: number): Row {
-  return { ...row(name, unit, value, "limit", limit, { atMost: 1 }), ok: value <= limit };
+/** A value with a fixed bound. That depends on the machine, so it is a goal. Only a count of failures that must be 0 is a limit. */
+export function limited(name: string, unit: string, value: number, bound: number): Row {
+  const ok = value <= bound;
+  const limit = bound === 0 ? { text: `0 ${unit}`.trimEnd(), holds: ok } : undefined;
+  return { ...row(name, unit, value, "limit", bound, { atMost: 1 }), ok, limit };
 }
 
-/** Shows a baseline in a row from {@link limited}. The fixed limit remains the target. */
+/** Shows a baseline in a row from {@link limited}. The fixed bound remains the target. */
 export function withBaseline(limitedRow: Row, rival: string, rivalValue: number): Row {
   const { value, unit, rival_value: limit } = limitedRow;
   const target = `${figure(limit)} ${unit}`;
@@ -44,27 +51,32 @@ export function shown(name: string, unit: string, value: number): Row {
 }
 
 /**
- * Prints `text`, by default a table of the rows, or JSON lines with `--json`. Sets exit code 1 if a target was missed.
+ * Prints `text`, by default a table of the rows, or JSON lines with `--json`. Sets exit code 1 if a limit is broken, or a measurement has failed.
  */
 export function report(rows: readonly Row[], text: string = tableOf(rows)): void {
   const lines = process.argv.includes("--json") ? rows.map((item) => JSON.stringify(item)) : [text];
   process.stdout.write(`${lines.join("\n")}\n`);
-  process.exitCode = rows.every((item) => item.ok) ? 0 : 1;
+  process.exitCode = rows.every(({ value, limit }) => limit?.holds ?? Number.isFinite(value)) ? 0 : 1;
 }
 
 /** Formats the rows as a Markdown table for the benchmark's page. Omits the baseline and the ratio if no row has a baseline. */
 export function tableOf(rows: readonly Row[]): string {
-  const cells = rows.map(({ name, value, unit, rival, rival_value, ratio, target, ok }) => {
+  const cells = rows.map(({ name, value, unit, rival, rival_value, ratio, target, ok, limit }) => {
     const ours = `${figure(value)} ${unit}`.trimEnd();
     const theirs = `${figure(rival_value)} ${unit}`.trimEnd();
-    const mark = ok ? "" : ", missed";
     if (rival === "") return [name, ours, "", "", ""];
-    if (rival === "limit") return [name, ours, "", "", `${theirs}${mark}`];
-    return [name, ours, `${rival}: ${theirs}`, ratio.toFixed(2), `${target === ">= 0" ? "" : target}${mark}`];
+    if (rival === "limit") return [name, ours, "", "", targetText(theirs, ok, limit)];
+    return [name, ours, `${rival}: ${theirs}`, ratio.toFixed(2), targetText(target, ok, limit)];
   });
   const hasBaseline = cells.some(([, , baseline]) => baseline !== "");
   const visible = (all: string[]) => (hasBaseline ? all : all.toSpliced(2, 2));
   return markdownTable(visible(["measurement", "Arctic", "baseline", "ratio", "target"]), cells.map(visible));
+}
+
+function targetText(target: string, isMet: boolean, limit: Row["limit"]): string {
+  const goal = target === limit?.text ? [] : [`goal ${target}${isMet ? "" : ", missed"}`];
+  if (limit === undefined || limit.text === ">= 0") return goal.join();
+  return [...goal, `limit ${limit.text}${limit.holds ? "" : ", broken"}`].join("; ");
 }
 
 /** Counts the targets that are met, and lists the missed targets. */

@@ -115,7 +115,7 @@ function dies(cut: Cut, name: string): Trial {
       await Promise.all([prepareRivals(world), sleep(SETTLE_MS)]);
       const mptcp = await pauseMs(downloadByMptcp(world, seconds));
       return [
-        row(`${name}: a download's pause`, "ms", arctic, "MPTCP", mptcp, { atMost: 1 }),
+        row(`${name}: a download's pause`, "ms", arctic, "MPTCP", mptcp, { atMost: 1, limit: 7 }),
         limited("the same: a call's gap", "ms", qualityOf(heard).longestGapMs, 500),
       ];
     },

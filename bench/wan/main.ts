@@ -1,10 +1,9 @@
-import { writeFileSync } from "node:fs";
 import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
 import { report } from "../support/report.ts";
 import { attempt, sideBySide } from "../support/side-by-side.ts";
-import { chartOf } from "./chart.ts";
 import { DEFAULT_LINES, nameOf, parseLine, type WanLine } from "./lines.ts";
+import { medianResult } from "./medians.ts";
 import { tablesOf } from "./tables.ts";
 import { targetsOf } from "./targets.ts";
 import { wanTestbed } from "./testbed.ts";
@@ -26,8 +25,8 @@ const { values } = parseFlags({
      * saturate two CPUs.
      */
     "side-by-side": { type: "string", default: "30" },
-    /** Writes the chart to this SVG file. */
-    chart: { type: "string" },
+    /** Each figure is the median of this many runs, each on a new path. */
+    runs: { type: "string", default: "1" },
     json: { type: "boolean" },
   },
 });
@@ -37,6 +36,7 @@ const sizes = {
   seconds: numberFlag("seconds", values.seconds, CALL_AFTER_S + 1),
   packets: numberFlag("packets", values.packets, 0),
 };
+const runs = numberFlag("runs", values.runs, 1);
 const budgetMbit = numberFlag("side-by-side", values["side-by-side"], 0);
 
 const results = await withTestbeds((open) => {
@@ -45,9 +45,13 @@ const results = await withTestbeds((open) => {
     if (testbed === undefined) return { line, callsMbit: 0, byWay: Object.fromEntries(ways.map((way) => [way, {}])) };
     return measureLine(testbed, line, ways, sizes).finally(testbed.destroy);
   };
-  const jobs = lines.map((line) => ({ mbit: line.downMbit, run: () => measure(line) }));
+  const repeat = async (line: WanLine): Promise<LineResult> => {
+    const all: [LineResult, ...LineResult[]] = [await measure(line)];
+    while (all.length < runs) all.push(await measure(line));
+    return medianResult(all);
+  };
+  const jobs = lines.map((line) => ({ mbit: line.downMbit, run: () => repeat(line) }));
   return sideBySide(jobs, budgetMbit);
 });
 const targets = results.flatMap(targetsOf);
 report(targets, tablesOf(results, targets));
-if (values.chart !== undefined) writeFileSync(values.chart, chartOf(results));

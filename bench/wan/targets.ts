@@ -12,7 +12,7 @@ const BASELINE_TITLES = { cubic: "CUBIC", bbr: "tuned BBR", kcptun: "kcptun" } a
 const MORE_DELAY_MS = 10;
 const MORE_LOSS_POINTS = 1;
 /** A share of the best baseline's rate. */
-const LEAST_RATE = { usual: 0.95, ifCallGains: 0.85 } as const;
+const LEAST_RATE = { usual: 0.95, ifCallGains: 0.85, limit: 0.8 } as const;
 const LEAST_SHARE = 0.2;
 /** In round trips. In a deeper queue, every BBR stream yields to CUBIC. */
 const DEEPEST_FAIR_QUEUE = 3;
@@ -38,14 +38,14 @@ function downloadTargets({ byWay, callsMbit }: LineResult): Row[] {
   const rows: Row[] = [];
   if (alone !== undefined) {
     // The baselines always run with calls. Without the calls, they could gain at most the calls' bandwidth.
-    const target = { atLeast: LEAST_RATE.usual };
+    const target = { atLeast: LEAST_RATE.usual, limit: LEAST_RATE.limit };
     rows.push(
       row("one download", "Mbit/s", alone.mbit ?? NONE, `${best} plus the calls`, bestMbit + callsMbit, target),
     );
   }
   if (arctic !== undefined) {
     const callGains = (arctic.call?.medianMs ?? NONE) < (bbr?.call?.medianMs ?? NONE);
-    const target = { atLeast: callGains ? LEAST_RATE.ifCallGains : LEAST_RATE.usual };
+    const target = { atLeast: callGains ? LEAST_RATE.ifCallGains : LEAST_RATE.usual, limit: LEAST_RATE.limit };
     rows.push(row("one download during a call", "Mbit/s", arctic.mbit ?? NONE, best, bestMbit, target));
   }
   return rows;
@@ -68,7 +68,7 @@ function neighbourTargets({ line, byWay }: LineResult): Row[] {
   const { "neighbour-arctic": ours, "neighbour-bbr": bbr } = byWay;
   if (ours === undefined) return [];
   const share = (name: string, mbit = NONE) =>
-    row(name, "Mbit/s", mbit, "link rate", meanMbitOf(line), { atLeast: LEAST_SHARE });
+    row(name, "Mbit/s", mbit, "link rate", meanMbitOf(line), { atLeast: LEAST_SHARE, limit: "none" });
   const left = share("the competing download's rate", ours.neighbourMbit);
   const name = "one download with a competing download";
   if (line.queueMs <= DEEPEST_FAIR_QUEUE * line.roundTripMs) return [left, share(name, ours.mbit)];

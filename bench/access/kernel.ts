@@ -2,8 +2,8 @@ import { writeFile } from "node:fs/promises";
 import type { PlanService } from "@arctic/dataplane";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { PEER_A, PEER_B, planOf, planPeer, service } from "@arctic/testkit/dataplanes/plans.ts";
-import { BUILT } from "./dataplane/testbeds.ts";
-import { limited, median, report, row } from "./support/report.ts";
+import { BUILT } from "../dataplane/testbeds.ts";
+import { limited, median, report, row } from "../support/report.ts";
 
 /**
  * Applies a plan of 1,000 services to a real kernel, then changes one service. The baseline is four handwritten rules

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
-import { namespaceNamed, pidsOf, residentMb } from "./dataplane/load.ts";
-import { arcticTestbed, ECHO_PORT, NODE, program, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
-import { figure, limited, markdownTable, median, type Row, report, row, tableOf } from "./support/report.ts";
+import { namespaceNamed, pidsOf, residentMb } from "../dataplane/load.ts";
+import { arcticTestbed, ECHO_PORT, NODE, program, type Testbed, withTestbeds } from "../dataplane/testbeds.ts";
+import { figure, limited, markdownTable, median, type Row, report, row, tableOf } from "../support/report.ts";
 
 /**
  * Checks that the data plane's memory does not grow during minutes of mixed load: bulk, new and idle connections, and
@@ -12,7 +12,7 @@ import { figure, limited, markdownTable, median, type Row, report, row, tableOf 
 
 const { values } = parseFlags({ options: { minutes: { type: "string", default: "10" }, json: { type: "boolean" } } });
 const SERVER = "10.71.3.2";
-const STREAM = fileURLToPath(new URL("../testkit/src/traffic/stream.ts", import.meta.url));
+const STREAM = fileURLToPath(new URL("../../testkit/src/traffic/stream.ts", import.meta.url));
 const EVERY_MS = 5_000;
 /**
  * The allowed ratio of the median in the last third of the run to the median in the second third. A heap varies by

@@ -14,10 +14,10 @@ import type { NetworkPlan, ServiceObservation } from "@arctic/dataplane";
 import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
-import { SAMPLE_EVERY_MS } from "../packages/agent/src/monitoring/link-history/batcher.ts";
-import { LinkReader, type LinkSource } from "../packages/agent/src/monitoring/link-history/link-reader.ts";
-import { LinkRecorder } from "../packages/agent/src/monitoring/link-history/link-recorder.ts";
-import { LinkStore } from "../packages/agent/src/monitoring/link-history/link-store.ts";
+import { SAMPLE_EVERY_MS } from "../../packages/agent/src/monitoring/link-history/batcher.ts";
+import { LinkReader, type LinkSource } from "../../packages/agent/src/monitoring/link-history/link-reader.ts";
+import { LinkRecorder } from "../../packages/agent/src/monitoring/link-history/link-recorder.ts";
+import { LinkStore } from "../../packages/agent/src/monitoring/link-history/link-store.ts";
 import {
   type Batch,
   COARSEST_TIER,
@@ -25,8 +25,8 @@ import {
   HOUR_MS,
   MINUTE_MS,
   TIERS,
-} from "../packages/agent/src/monitoring/link-history/measurements.ts";
-import { limited, median, report, shown } from "./support/report.ts";
+} from "../../packages/agent/src/monitoring/link-history/measurements.ts";
+import { limited, median, report, shown } from "../support/report.ts";
 
 const END = Date.parse("2027-03-31T00:00:00Z");
 const RECORDED_MS = 20 * MINUTE_MS;

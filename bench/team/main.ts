@@ -9,7 +9,7 @@ import { openTeam } from "@arctic/team";
 import { launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { build } from "esbuild";
 import * as z from "zod";
-import { limited, median, report } from "./support/report.ts";
+import { limited, median, report } from "../support/report.ts";
 
 const ROUNDS = 9;
 const DAY_MS = 86_400_000;
@@ -90,7 +90,7 @@ async function pagePauses(): Promise<{ tablesMs: number; longestMs: number }> {
   const anna = await openTeam({ collections, listen: { server, address } });
   await putAll(anna, "item");
   const script = await build({
-    stdin: { contents: joining, resolveDir: fileURLToPath(new URL("..", import.meta.url)), loader: "ts" },
+    stdin: { contents: joining, resolveDir: fileURLToPath(new URL("../..", import.meta.url)), loader: "ts" },
     bundle: true,
     conditions: ["arctic-source", "browser"],
     format: "iife",

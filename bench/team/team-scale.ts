@@ -6,8 +6,8 @@ import type { openTeam } from "@arctic/team";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import * as z from "zod";
-import { figure, median, type Row, report, row } from "./support/report.ts";
-import { fill, joinInChromium } from "./support/team-join.ts";
+import { figure, median, type Row, report, row } from "../support/report.ts";
+import { fill, joinInChromium } from "../support/team-join.ts";
 
 /**
  * Compares a large team's start-up and sync with those of the last release (`--from COMMIT`), and shows how they grow.
@@ -69,7 +69,7 @@ async function measure(checkout: string, records: number, folder: string): Promi
 
 /** The medians of this checkout and of the release, from interleaved rounds. */
 function compare(records: string): [Costs, Costs] {
-  const checkouts = [join(import.meta.dirname, ".."), releaseCheckout()];
+  const checkouts = [join(import.meta.dirname, "../.."), releaseCheckout()];
   const run = (checkout: string): Costs =>
     JSON.parse(
       execFileSync(process.execPath, [import.meta.filename, "--checkout", checkout, "--records", records]).toString(),

@@ -2,8 +2,8 @@ import { fileURLToPath } from "node:url";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { routed } from "@arctic/testkit/dataplanes/plans.ts";
-import { BUILT, NODE } from "./dataplane/testbeds.ts";
-import { figure, limited, markdownTable, type Row, report, row, tableOf } from "./support/report.ts";
+import { BUILT, NODE } from "../dataplane/testbeds.ts";
+import { figure, limited, markdownTable, type Row, report, row, tableOf } from "../support/report.ts";
 
 /**
  * Measures how closely TCP, UDP and both together follow a service's bandwidth limit over ten seconds, in each
@@ -18,7 +18,7 @@ const { values } = parseFlags({
   },
 });
 
-const STREAM = fileURLToPath(new URL("../testkit/src/traffic/stream.ts", import.meta.url));
+const STREAM = fileURLToPath(new URL("../../testkit/src/traffic/stream.ts", import.meta.url));
 const SERVER = "10.71.3.2";
 /** Percent of the limit. */
 const OFF_AT_MOST = 3;

@@ -3,10 +3,10 @@ import { fileURLToPath } from "node:url";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { routed } from "@arctic/testkit/dataplanes/plans.ts";
-import { namespaceNamed, pidsOf, proportionalMb, residentMb } from "./dataplane/load.ts";
-import { makeMemoryGroup } from "./dataplane/memory-group.ts";
-import { BUILT } from "./dataplane/testbeds.ts";
-import { figure, limited, type Row, report, shown } from "./support/report.ts";
+import { namespaceNamed, pidsOf, proportionalMb, residentMb } from "../dataplane/load.ts";
+import { makeMemoryGroup } from "../dataplane/memory-group.ts";
+import { BUILT } from "../dataplane/testbeds.ts";
+import { figure, limited, type Row, report, shown } from "../support/report.ts";
 
 /**
  * Measures the memory of two 512 MB hosts under many connections, stalled downloads and unread feeds, and that of their workers
@@ -21,8 +21,8 @@ const { values } = parseFlags({
     json: { type: "boolean" },
   },
 });
-const CROWD = fileURLToPath(new URL("./dataplane/programs/crowd.py", import.meta.url));
-const AGENT = fileURLToPath(new URL("../packages/agent/dist/main.js", import.meta.url));
+const CROWD = fileURLToPath(new URL("../dataplane/programs/crowd.py", import.meta.url));
+const AGENT = fileURLToPath(new URL("../../packages/agent/dist/main.js", import.meta.url));
 const SERVER = "10.71.3.2";
 const HOST_MB = 512;
 const IDLE_MB = 60;

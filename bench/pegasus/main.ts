@@ -1,7 +1,7 @@
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
-import { residentMb } from "./dataplane/load.ts";
-import { nebulaPair } from "./dataplane/nebula.ts";
-import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
+import { residentMb } from "../dataplane/load.ts";
+import { nebulaPair } from "../dataplane/nebula.ts";
+import { type Contender, interleave, medianRow } from "../dataplane/rounds.ts";
 import {
   bulkContender,
   bulkRow,
@@ -12,7 +12,7 @@ import {
   SERVER,
   traffic,
   warmed,
-} from "./dataplane/tcp-contenders.ts";
+} from "../dataplane/tcp-contenders.ts";
 import {
   arcticTestbed,
   directTestbed,
@@ -26,8 +26,8 @@ import {
   type Testbed,
   tlsPerConnection,
   withTestbeds,
-} from "./dataplane/testbeds.ts";
-import { limited, type Row, report, row, shown } from "./support/report.ts";
+} from "../dataplane/testbeds.ts";
+import { limited, type Row, report, row, shown } from "../support/report.ts";
 
 /** Compares TCP through Pegasus with HAProxy and Nebula, in network namespaces of a real kernel. */
 
@@ -74,7 +74,7 @@ async function bulk(open: Open): Promise<Row[]> {
     plan([arctic, rival, nebula]),
   );
   return [
-    bulkRow("two hops, TLS 1.3", rounds, arctic, rival, { atLeast: 0.85 }),
+    bulkRow("two hops, TLS 1.3", rounds, arctic, rival, { atLeast: 0.85, limit: 0.75 }),
     cpuRow("two hops, both relays' CPU", rounds, arctic, rival),
     bulkRow("two hops, against Nebula", rounds, arctic, nebula, { atLeast: 1 }),
   ];

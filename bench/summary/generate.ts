@@ -1,0 +1,50 @@
+/** Writes the tables of RESULTS.md and the README, and the chart, from the benchmarks' pages. `--check` only compares them. */
+import { globSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { figure, markdownTable } from "../support/report.ts";
+import { chartOf } from "./chart.ts";
+import { readHeadlines, rowsOf } from "./headlines.ts";
+
+const ROOT = join(import.meta.dirname, "../..");
+const headlines = readHeadlines();
+
+function headlineTable(folder: string): string {
+  const rows = headlines.map(({ title, page, unit, figures: [ours, ...baselines] }) => [
+    `[${title}](${folder}${page})`,
+    `${figure(ours?.value ?? Number.NaN)} ${unit}`,
+    baselines.map(({ name, value }) => `${name}: ${figure(value)}`).join(", "),
+  ]);
+  return markdownTable(["measurement", "Arctic", "baselines"], rows);
+}
+
+function missesTable(): string {
+  const pages = globSync(["*.md", "*/README.md"], { cwd: join(ROOT, "bench") }).sort();
+  const rows = pages.map((page) => {
+    const count = (word: string) =>
+      rowsOf(page).filter((cells) => cells.get(word) || [...cells.values()].join().includes(`, ${word}`)).length;
+    return [`[${page.split(/[./]/)[0]}](${page})`, `${count("broken") || ""}`, `${count("missed") || ""}`];
+  });
+  return markdownTable(
+    ["benchmark", "rows that break a limit", "rows that miss a goal"],
+    rows.filter(([, broken, missed]) => broken || missed),
+  );
+}
+
+function update(path: string, change: (text: string) => string): void {
+  const before = readFileSync(join(ROOT, path), "utf8");
+  const after = change(before);
+  if (!process.argv.includes("--check")) writeFileSync(join(ROOT, path), after);
+  else if (after !== before) {
+    process.stdout.write(`${path} differs from the recorded figures. Run: npx node bench/summary/generate.ts\n`);
+    process.exitCode = 1;
+  }
+}
+
+const withTables =
+  (...tables: string[]) =>
+  (text: string) =>
+    text.replace(/(?<=<!-- generated -->\n\n)(?:\|.*\n)+/g, () => `${tables.shift()}\n`);
+
+update("bench/RESULTS.md", withTables(headlineTable(""), missesTable()));
+update("README.md", withTables(headlineTable("bench/")));
+update("docs/images/wan.svg", () => chartOf(headlines));
