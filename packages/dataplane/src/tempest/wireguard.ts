@@ -99,10 +99,11 @@ export function directEndpoint(text: string | undefined): WireguardEndpoint | un
 
 /** Returns undefined if the namespace has no such interface. Throws if `ip` fails. */
 export async function findLink(runner: Runner, name: string): Promise<HostLink | undefined> {
-  const { code, stdout } = await runner.run(["ip", "-j", "address", "show", "dev", name]);
+  // Without -d, ip leaves out the alias, which tells whose interface it is.
+  const { code, stdout } = await runner.run(["ip", "-d", "-j", "address", "show", "dev", name]);
   // ip exits with the same code for a missing interface as for other errors. List all interfaces to tell the two cases
   // apart.
-  const listing = code === 0 ? stdout : await runOrThrow(runner, ["ip", "-j", "address", "show"]);
+  const listing = code === 0 ? stdout : await runOrThrow(runner, ["ip", "-d", "-j", "address", "show"]);
   return linksFromIp(listing).find((link) => link.name === name);
 }
 

@@ -16,7 +16,7 @@ echo "\${0##*/} $*" >>$FOLDER/commands; exec $REAL "$@"`;
 /** All other commands count as writes. */
 const READS = [
   /^ip .*-j -batch - < (addr|rule show), (neigh|route) show [\w ]*$/,
-  /^ip (-j address|-4 neigh) show/,
+  /^ip (-d -j address|-4 neigh) show/,
   /^tc class show /,
   /^nft --terse (--json )?list /,
   /^wg show /,
@@ -35,7 +35,7 @@ describeUnlessMissing(await missingForWorld(), "a reconcile that finds no differ
 
     const log = join(folder, "commands");
     const commands = () => readFileSync(log, "utf8").split("\n").filter(Boolean);
-    const reconciles = () => commands().filter((line) => line === "ip -j address show dev tempest0").length;
+    const reconciles = () => commands().filter((line) => line === "ip -d -j address show dev tempest0").length;
     const writesOfOneRound = async (): Promise<string[]> => {
       writeFileSync(log, "");
       await apply();
