@@ -3,23 +3,28 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DataplaneIdentity, NetworkPlan } from "@arctic/dataplane";
 import { type IpAddress, parseAddress } from "../../packages/dataplane/src/base/addresses/cidr.ts";
-import { overlayAddress, overlayMac, pairVni, VXLAN_GATEWAY } from "../../packages/dataplane/src/base/addresses/overlay.ts";
-import { serveControl } from "../../packages/dataplane/src/program/control/control-server.ts";
+import {
+  overlayAddress,
+  overlayMac,
+  pairVni,
+  VXLAN_GATEWAY,
+} from "../../packages/dataplane/src/base/addresses/overlay.ts";
 import { CLONE_NEWNET, libc } from "../../packages/dataplane/src/base/linux/libc.ts";
 import { enterNamespace, openOwnNamespace, type Within } from "../../packages/dataplane/src/base/linux/namespace.ts";
 import { createRunner, runnerInside, runOrThrow } from "../../packages/dataplane/src/base/linux/runner.ts";
 import { openStateDir } from "../../packages/dataplane/src/base/linux/state-dir.ts";
-import { OperationQueue } from "../../packages/dataplane/src/program/operation-queue.ts";
+import { noObservation } from "../../packages/dataplane/src/monitoring/report/observation.ts";
 import { RELAY_ENGINE } from "../../packages/dataplane/src/pegasus/contract.ts";
 import { MemoryBudget } from "../../packages/dataplane/src/pegasus/flows/memory-budget.ts";
 import { PeerNetwork } from "../../packages/dataplane/src/pegasus/paths/peer-network.ts";
 import { openLinkIdentity } from "../../packages/dataplane/src/pegasus/workers/identity-store.ts";
-import { initialExitStates, pegasusPlanFrom } from "../../packages/dataplane/src/program/pegasus-plan.ts";
 import { allocate, NO_ALLOCATIONS, packetPort } from "../../packages/dataplane/src/plan/desired/allocation.ts";
 import type { HostConfig } from "../../packages/dataplane/src/plan/desired/host-info.ts";
 import { VXLAN_PORT } from "../../packages/dataplane/src/plan/desired/names.ts";
 import { INNER_MTUS, tunnelBytes } from "../../packages/dataplane/src/plan/desired/tunnel.ts";
-import { noObservation } from "../../packages/dataplane/src/monitoring/report/observation.ts";
+import { serveControl } from "../../packages/dataplane/src/program/control/control-server.ts";
+import { OperationQueue } from "../../packages/dataplane/src/program/operation-queue.ts";
+import { initialExitStates, pegasusPlanFrom } from "../../packages/dataplane/src/program/pegasus-plan.ts";
 import { TunnelController } from "../../packages/dataplane/src/tempest/tunnel-controller.ts";
 import { loadTunnelKey } from "../../packages/dataplane/src/tempest/tunnel-key.ts";
 import { UserspaceWireguard } from "../../packages/dataplane/src/tempest/userspace-wireguard.ts";

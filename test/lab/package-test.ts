@@ -8,9 +8,9 @@ import type { Host } from "./host.ts";
 import { testBadHosts, testBadJoins } from "./host-faults.ts";
 import { followInstallDocument } from "./install-document.ts";
 import { packetsInCleartext, watchForCleartext } from "./network.ts";
-import { expectRulesetsAccepted } from "./rulesets.ts";
 import { echoed, openLongConnection, startLeakProbe } from "./site.ts";
 import { expectSame, snapshotOf } from "./snapshot.ts";
+import { expectRulesetsAccepted } from "./systems/rulesets.ts";
 import { testTunnel } from "./tunnel-test.ts";
 
 export interface Packages {

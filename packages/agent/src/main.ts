@@ -12,8 +12,8 @@ import { helpText } from "./base/config/help.ts";
 import type { AgentConfig } from "./base/config/settings.ts";
 import { systemClock } from "./base/host/clock.ts";
 import { messageOf } from "./base/host/log.ts";
-import { connectServiceManager, type ServiceManager } from "./base/host/sd-notify.ts";
 import { AGENT_VERSION } from "./base/host/version.ts";
+import { connectServiceManager, type ServiceManager } from "./sd-notify.ts";
 import { backUp } from "./storage/state/backup.ts";
 import { restore } from "./storage/state/restore.ts";
 

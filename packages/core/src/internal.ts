@@ -7,7 +7,6 @@ export { DNS_LIMITS, isDnsName } from "./access/dns/resources.ts";
 export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export { ownAddressesIn } from "./access/gateways.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
-export { nameLike } from "./access/readers.ts";
 export {
   claimValues,
   DELEGATION_FIELDS,
@@ -38,6 +37,7 @@ export { isSuspending, RESUMED } from "./access/versions/suspensions.ts";
 export { isResumingBatch } from "./compat/old-suspensions.ts";
 export { signObject } from "./crypto/signed.ts";
 export { operatorsOf } from "./license/license.ts";
+export { nameLike } from "./readers/name-like.ts";
 export { VERSION_PER_MS } from "./registry/record.ts";
 export { signConsent } from "./trust/consent.ts";
 export { authorityAfter, lostByRenewal, type TrustChange } from "./trust/recovery.ts";

@@ -1,5 +1,7 @@
 /** Reads ports, names and the sides of rules as people write them. */
+
 import { parseAddress } from "../encoding/cidr.ts";
+import { nameLike } from "../readers/name-like.ts";
 import { readHost, readNetwork } from "../readers/networks.ts";
 import { accepted, ambiguous, plainText, type Reading, refused } from "../readers/reader.ts";
 import { formatPorts, ICMPV6, PROTOCOLS, parsePorts } from "./match.ts";
@@ -151,36 +153,6 @@ export function readName(given: unknown): Reading<string> {
   return refused(
     `is not a name: use up to 63 letters from a to z, digits, - _ and ., with at least one letter${example}`,
   );
-}
-
-/** Latin letters that Unicode does not decompose into a letter and an accent. */
-const SPELLINGS: Readonly<Record<string, string>> = {
-  ß: "ss",
-  æ: "ae",
-  œ: "oe",
-  ø: "o",
-  ł: "l",
-  đ: "d",
-  ð: "d",
-  þ: "th",
-  ħ: "h",
-  ı: "i",
-};
-
-/**
- * Derives a valid name of at most 60 characters from a text, such as `zurich-2` from `Zürich 2`. Returns `undefined` if the
- * text has no letters, or has letters of another script than Latin.
- */
-export function nameLike(text: string): string | undefined {
-  const name = text
-    .normalize("NFKD")
-    .toLowerCase()
-    .replace(/\p{M}/gu, "")
-    .replace(/\p{L}/gu, (letter) => SPELLINGS[letter] ?? letter)
-    .replace(/[^\p{L}0-9._-]+/gu, "-")
-    .replace(/^[._-]+|-+$/g, "")
-    .slice(0, 60);
-  return isName(name) ? name : undefined;
 }
 
 /** Reads a DNS search domain, converts it to lower case, and removes a trailing dot. */

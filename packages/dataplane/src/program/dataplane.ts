@@ -35,7 +35,7 @@ import type {
 import { addressesByService } from "../plan/desired/host-links.ts";
 import { usesDhcp } from "../plan/desired/macvlan.ts";
 import { Resolver } from "../resolver/resolver.ts";
-import { type FoundWireguard, findWireguard } from "../tempest/find-wireguard.ts";
+import type { FoundWireguard } from "../tempest/find-wireguard.ts";
 import { OperationQueue } from "./operation-queue.ts";
 import { PegasusControl, type PegasusControlOptions } from "./pegasus-control.ts";
 import { Tunnels } from "./tunnels.ts";
@@ -44,13 +44,6 @@ export interface DataplaneOptions extends PegasusControlOptions {
   readonly version: string;
   /** Called when the kernel has the stored plan's rules. The host's network can then start. */
   readonly onKernelReady?: () => void;
-}
-
-/** Starts a data plane: installs the stored plan's refusing rules, then starts Pegasus, then carries traffic. */
-export async function startDataplane(options: DataplaneOptions): Promise<Dataplane> {
-  const dataplane = new Dataplane(options, await findWireguard(options.runner));
-  await dataplane.start();
-  return dataplane;
 }
 
 /** The complete data plane of a host. It applies the plan to its components in order, one operation at a time. */

@@ -1,8 +1,9 @@
 /** Replicas that share one secret or one invite, and come and go. */
-import { startSteppedClock, type SteppedClock } from "@arctic/testkit/doubles/stepped-clock.ts";
-import { clock } from "../../src/base/clock.ts";
+
 import { createSecret, memoryBackend, openNode } from "@arctic/host";
+import { type SteppedClock, startSteppedClock } from "@arctic/testkit/doubles/stepped-clock.ts";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { clock } from "../../src/base/clock.ts";
 import { addressOf, kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
 
 const WEB = { host: "10.0.0.5", port: 443 };

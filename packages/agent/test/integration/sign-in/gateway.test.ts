@@ -13,6 +13,7 @@ import { until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster, type TestMember } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { PageVisitor } from "@arctic/testkit/agents/page-visitor.ts";
 import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
+import { type SteppedClock, startSteppedClock } from "@arctic/testkit/doubles/stepped-clock.ts";
 import {
   type Behaviour,
   CLIENT,
@@ -21,7 +22,6 @@ import {
   SCOPES,
   startIdentityProvider,
 } from "@arctic/testkit/sign-in/identity-provider.ts";
-import { startSteppedClock, type SteppedClock } from "@arctic/testkit/doubles/stepped-clock.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
 import type { DelegationInput, Person } from "../../../src/api/client/index.ts";
 import { signInPath } from "../../../src/storage/state/agent-files.ts";
@@ -79,7 +79,7 @@ async function enrolled(login: string, groups = ["corp-staff"]): Promise<PageVis
 }
 
 beforeAll(async () => {
-clock = startSteppedClock();
+  clock = startSteppedClock();
   dataplane.devicePort = 51_841;
   dataplane.deviceReport = { history: { handshakes: {}, complete_since: new Date(0).toISOString() } };
   otherDataplane.devicePort = 51_841;
@@ -88,7 +88,7 @@ clock = startSteppedClock();
   cluster = await startLoopbackCluster(
     2,
     (index) => ({
-clock,
+      clock,
       onNotice: (notice) => {
         if (index === 1 && notice.type === "applied")
           gossiped.push(...notice.records.filter(({ kind }) => kind === ENROLMENTS));
@@ -115,7 +115,7 @@ afterEach(() => void Object.assign(provider.behaviour, usual));
 afterAll(async () => {
   await cluster?.remove();
   await provider?.stop();
-clock?.stop();
+  clock?.stop();
   dataplane.close();
   otherDataplane.close();
   rmSync(folder, { recursive: true, force: true });

@@ -17,7 +17,7 @@ import {
 } from "../../encoding/shape.ts";
 import { utf8FromText } from "../../encoding/utf8.ts";
 import { key32 } from "../../identity/fields.ts";
-import { nameLike } from "../readers.ts";
+import { nameLike } from "../../readers/name-like.ts";
 import { DELEGATION_LIMITS } from "./delegation.ts";
 
 /** The kind of the records. Their ids are {@link COMMON_LEASE_ID} and the numbers below {@link ENROLMENT_RECORDS}. */

@@ -1,9 +1,9 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { must } from "./command.ts";
-import { ensureImage } from "./image.ts";
+import { must } from "../command.ts";
+import { ensureImage } from "../image.ts";
 
-const GOLDEN = join(import.meta.dirname, "../../packages/dataplane/test/unit/golden/*.nft");
+const GOLDEN = join(import.meta.dirname, "../../../packages/dataplane/test/unit/golden/*.nft");
 
 /** Checks the golden rulesets with the nft of the lab's Debian release, outside a user namespace. */
 export async function expectRulesetsAccepted(): Promise<void> {

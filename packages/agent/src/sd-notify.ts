@@ -1,6 +1,6 @@
 import { loadSdNotify } from "@arctic/dataplane";
-import type { NotifySettings } from "../config/config.ts";
-import type { Clock } from "./clock.ts";
+import type { NotifySettings } from "./base/config/config.ts";
+import type { Clock } from "./base/host/clock.ts";
 
 /** The service manager that started this process, if it asks for notifications (sd_notify(3)). */
 export interface ServiceManager {
