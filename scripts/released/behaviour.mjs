@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { parseArgs } from "node:util";
 import { root } from "../support/pinned-node.mjs";
@@ -35,11 +35,12 @@ await main(async () => {
   if (numPassedTests === 0) throw new Failure(`No test of ${commit} has passed. See ${FOLDER}/results.json.`);
   const failures = new Map(testResults.flatMap(failuresIn));
   const corrections = readJson(join(root, "test/compat/released/corrections.json"))[commit] ?? {};
+  const starts = Object.keys(corrections);
+  const unlisted = [...failures].filter(([name]) => !starts.some((start) => name.startsWith(start)));
+  const unused = starts.filter((start) => ![...failures.keys()].some((name) => name.startsWith(start)));
   const surprises = [
-    ...[...failures].flatMap(([name, message]) => (name in corrections ? [] : `✗ ${name}\n    ${message}`)),
-    ...Object.keys(corrections).flatMap((name) =>
-      failures.has(name) ? [] : `✗ ${name}\n    is listed, but did not fail`,
-    ),
+    ...unlisted.map(([name, message]) => `✗ ${name}\n    ${message}`),
+    ...unused.map((start) => `✗ ${start}\n    is listed, but did not fail`),
   ];
   const summary = `${commit}: ${numPassedTests} tests pass, ${failures.size} fail, ${surprises.length} unexpectedly.`;
   process.stdout.write(`${[...surprises, summary].join("\n")}\n`);
@@ -57,7 +58,9 @@ async function unpack(commit) {
   );
   for (const path of ["node_modules", ...replaced]) {
     rmSync(join(FOLDER, path), { recursive: true, force: true });
-    symlinkSync(join(root, path), join(FOLDER, path));
+    // Each module must have one path, but npm packs no symbolic links.
+    if (/(src|node_modules)$/.test(path)) symlinkSync(join(root, path), join(FOLDER, path));
+    else cpSync(join(root, path), join(FOLDER, path), { recursive: true });
   }
   writeFileSync(join(FOLDER, "vitest.config.ts"), `export default ${JSON.stringify(CONFIGURATION)};\n`);
 }

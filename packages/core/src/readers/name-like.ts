@@ -25,5 +25,5 @@ export function nameLike(text: string): string | undefined {
     .replace(/[^\p{L}0-9._-]+/gu, "-")
     .replace(/^[._-]+|-+$/g, "")
     .slice(0, 60);
-  return /^[a-z0-9._-]+$/.test(name) ? name : undefined;
+  return /^[a-z0-9._-]+$/.test(name) && /[a-z]/.test(name) ? name : undefined;
 }
