@@ -41,7 +41,7 @@ const SOURCES: readonly Source[] = [
     places: columns(0, "CUBIC", "tuned BBR", "kcptun"),
   },
   {
-    title: "the time of a 1 MB file on that path",
+    title: "the time of a 1 MB file at 50 Mbit/s, 600 ms, 0.5 % loss",
     unit: "× the physical limit",
     better: "less",
     page: "transfers/README.md",
