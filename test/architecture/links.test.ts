@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 
 const filesOf = (pattern: string): string[] =>
-  globSync(`**/${pattern}`, { exclude: ["**/node_modules", "**/dist", "build"] });
+  globSync(`**/${pattern}`, { exclude: ["**/node_modules", "**/dist", "build", "var"] });
 
 const proseOf = (path: string): string => readFileSync(path, "utf8").replace(/^```[\s\S]*?^```/gm, "");
 
