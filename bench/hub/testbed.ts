@@ -67,7 +67,7 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
     /** Starts everything, and joins the branches to the hub by a rule in each direction. */
     async start(): Promise<BranchProcess[]> {
       await wire(world, sites);
-      // Node accepts one connection in each turn of its event loop. A server that waits for a CPU falls behind, and its queue overflows.
+      // A real server has its own CPUs, so it must not wait for the branches.
       await world.start("server", "nice", "-n", "-15", ...NODE, script("echo")).waitFor(/listening/);
       const license = authority.issue({ max_nodes: count + 1 });
       const { client, hubId } = await bootstrapHub(await startHub(), license);
