@@ -20,7 +20,7 @@ export interface Step {
   readonly wanted?: Settings | undefined;
   /** True if the step may give a device a revoked key. */
   readonly reinstates?: boolean;
-  /** True if the step restores a stored subject, for which the agent must choose no field of `UNSET_BY_TYPE`. */
+  /** True if the step restores a stored subject, for which the agent must choose no field that can be turned off. */
   readonly isRestoring?: boolean;
   /** The groups without members that the step's rule names. */
   readonly emptyGroups?: readonly string[];
@@ -61,16 +61,10 @@ export function diff(present: State, wanted: State): Step[] {
   );
 }
 
-/** The value with which a change turns off a field that the agent would otherwise choose. */
-export const UNSET_BY_TYPE: Readonly<Record<string, Settings>> = {
-  rule: { opens_gateways: false },
-  delegation: { max_age_seconds: 0 },
-};
-
 /** Like {@link diff}, for subjects that were in force before: in the history, or in another cluster. */
 export function diffToStored(present: State, stored: State): Step[] {
   return diff(present, stored).map((step) =>
-    present.isComplete && step.type in UNSET_BY_TYPE ? { ...step, isRestoring: true } : step,
+    present.isComplete && resourceOf(step.type)?.offByField ? { ...step, isRestoring: true } : step,
   );
 }
 
@@ -92,18 +86,10 @@ export function apply(present: State, steps: readonly Step[]): State {
   };
 }
 
-/** The fields that an agent chooses if a change leaves them out. An existing item keeps their values. */
-const CHOSEN_FIELDS: Readonly<Record<string, readonly string[]>> = {
-  device: ["address"],
-  failover: ["public_key"],
-  delegation: ["range", "max_age_seconds"],
-  rule: ["opens_gateways"],
-};
-
 /** Returns the subject with these settings that replaces `present`. Without `present`, its id is unlike any stored id. */
 export function subjectAfter(type: string, settings: Settings, present: Subject | undefined): Subject {
   if (present === undefined) return { type, id: `new ${titleOf({ type, settings })}`, settings };
-  const chosen = CHOSEN_FIELDS[type]?.map((field) => [
+  const chosen = resourceOf(type)?.chosenFields?.map((field) => [
     field,
     (settings[field] ?? present.settings[field]) || undefined,
   ]);

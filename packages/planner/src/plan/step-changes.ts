@@ -5,7 +5,6 @@ import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import type { ResourceType } from "../resources/table.ts";
 import { RESOURCES } from "../resources/table.ts";
 import type { Step } from "./planner.ts";
-import { UNSET_BY_TYPE } from "./planner.ts";
 import { requestOf } from "./steps.ts";
 
 /** Services and peer settings belong to their peers, so they are not part of a change set. */
@@ -30,10 +29,10 @@ export function changesOf(steps: readonly Step[]): PolicyChange[] {
 
 export function changeOfStep(step: Step): PolicyChange {
   const { present, wanted, reinstates = false, emptyGroups } = step;
-  const { change: type, settingId, isLock, changeValueOf } = RESOURCES[step.type as ResourceType];
+  const { change: type, settingId, isLock, offByField = {}, changeValueOf } = RESOURCES[step.type as ResourceType];
   const { id: name, body = null } = requestOf(step);
   const given = changeValueOf ? changeValueOf(wanted) : body;
-  const unset = Object.entries(UNSET_BY_TYPE[step.type] ?? {}).filter(
+  const unset = Object.entries(offByField).filter(
     ([field]) => wanted && !wanted[field] && (step.isRestoring || present?.settings[field]),
   );
   const takesIfNew = !isLock && type !== "device_range" && type !== "cluster_domain";

@@ -29,6 +29,7 @@ export interface State {
   readonly isComplete?: boolean;
 }
 
+/** The history compares settings as stored text, so the order of the fields must not change. */
 const MEMBER_FIELDS = {
   peer: ["description", "addresses", "api_access", "role", "dashboard", "is_relay"],
   service: [

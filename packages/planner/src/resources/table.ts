@@ -61,6 +61,10 @@ export interface Resource {
   readonly label: string;
   /** The fields that an operator sets, apart from the name. */
   readonly fields: readonly string[];
+  /** The fields that an agent chooses if a change leaves them out. An existing item keeps their values. */
+  readonly chosenFields?: readonly string[];
+  /** The value with which a change turns off a chosen field. */
+  readonly offByField?: Settings;
   /** Present if the resource is a setting, of which a cluster has at most one. Its record is `setting:ID`. */
   readonly settingId?: string;
   /** True if the resource locks somebody out. Only its own command lifts a lock: no file, rollback or merge does. */
@@ -101,12 +105,14 @@ export const RESOURCES: Readonly<Record<ResourceType, Resource>> = {
     change: "failover",
     label: "failovers",
     fields: ["public_key", "peer_ids"],
+    chosenFields: ["public_key"],
     itemsIn: ({ failovers }) => failovers,
   },
   device: {
     change: "device",
     label: "devices",
     fields: Object.keys(POLICY_FIELDS.device),
+    chosenFields: ["address"],
     itemsIn: ({ devices }) => devices?.filter(({ person }) => person === undefined),
   },
   suspension: {
@@ -128,6 +134,8 @@ export const RESOURCES: Readonly<Record<ResourceType, Resource>> = {
     change: "delegation",
     label: "the sign-in",
     fields: DELEGATION_SETTINGS,
+    chosenFields: ["range", "max_age_seconds"],
+    offByField: { max_age_seconds: 0 },
     settingId: "sign-in",
     itemsIn: ({ delegation }) => delegation && [settingsOfDelegation(delegation)],
     changeValueOf: (settings) => (settings === undefined ? null : delegationFrom(settings)),
@@ -164,6 +172,8 @@ export const RESOURCES: Readonly<Record<ResourceType, Resource>> = {
     change: "rule",
     label: "rules",
     fields: Object.keys(POLICY_FIELDS.rule),
+    chosenFields: ["opens_gateways"],
+    offByField: { opens_gateways: false },
     itemsIn: ({ rules }) => rules,
   },
 };

@@ -4,7 +4,7 @@ import type { PolicyChange } from "@arctic/client/schema";
 import { type ChangeEffects, MAX_EFFECTS } from "@arctic/client/schema";
 import type { AnyDevice, Policy } from "@arctic/core/access";
 import { networksOfDevice } from "@arctic/core/access";
-import { delegatedGroups, ENROLMENTS, enrolmentsFrom, fieldsOf } from "@arctic/core/internal";
+import { delegatedGroups, ENROLMENTS, enrolmentsFrom } from "@arctic/core/internal";
 import {
   accessIn,
   clusterDomainIn,
@@ -13,6 +13,7 @@ import {
   deviceRangeOf,
   effects,
   itemsOf,
+  resourceOf,
   type State,
   type Step,
   stateOf,
@@ -42,11 +43,9 @@ export function stateOfPolicy(policy: Policy): State {
 export function stepsOfPlan(present: State, planned: readonly Planned[]): Step[] {
   const changes = planned.flatMap(({ change, facts }) => {
     if (facts === undefined) return change.type === "suspension" ? change : [];
-    const chosen = fieldsOf(
-      { address: true, public_key: true, range: true, opens_gateways: true, max_age_seconds: true },
-      facts,
-    );
-    return { ...change, value: change.value && { ...change.value, ...chosen } } as PolicyChange;
+    const fields = resourceOf(change.type)?.chosenFields ?? [];
+    const chosen = Object.entries(facts).filter(([field, value]) => fields.includes(field) && value !== undefined);
+    return { ...change, value: change.value && { ...change.value, ...Object.fromEntries(chosen) } } as PolicyChange;
   });
   return stepsOfChanges(present, changes);
 }

@@ -4,7 +4,7 @@ import type { Settings } from "@arctic/client/portable";
 import { compact } from "@arctic/client/schema";
 import type { ClientId, LiveRecord, PeerBody, Scope, SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Policy } from "@arctic/core/access";
-import { knownDevicesOf, RESOURCE_TYPES, subjectsIn } from "@arctic/planner";
+import { knownDevicesOf, RESOURCE_TYPES, settingsOf, subjectsIn } from "@arctic/planner";
 import { listsOf } from "../../gateway/network/policy-cache.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";
@@ -61,10 +61,10 @@ export function serviceSubjectsOf(peer: LocalPeer, services: readonly SignedReco
 /** Caches subjects by record: most changes compare all subjects, and most records are unchanged. */
 const subjectByRecord = new WeakMap<LiveRecord, Subject>();
 
-function subjectOf(type: string, record: LiveRecord, settingsOf: (record: LiveRecord) => Settings): Subject {
+function subjectOf(type: string, record: LiveRecord, read: (record: LiveRecord) => Settings): Subject {
   const known = subjectByRecord.get(record);
   if (known !== undefined) return known;
-  const subject = { type, id: record.id, settings: JSON.stringify(settingsOf(record)), record };
+  const subject = { type, id: record.id, settings: JSON.stringify(read(record)), record };
   subjectByRecord.set(record, subject);
   return subject;
 }
@@ -98,33 +98,13 @@ function policySubjects(peer: LocalPeer): Subject[] {
 
 function peerSettings(record: LiveRecord): Settings {
   const body = record.body as unknown as PeerBody;
-  const { name, description, addresses, api_access } = body;
   const role = body.entry?.role ?? "none";
-  return {
-    name,
-    description,
-    addresses,
-    api_access,
-    role,
-    dashboard: servesDashboard(body),
-    is_relay: body.is_relay === true,
-  };
+  return settingsOf("peer", { ...body, role, dashboard: servesDashboard(body), is_relay: body.is_relay === true });
 }
 
 function serviceSettings(record: LiveRecord): Settings {
   const body = bodyOf(record);
-  return {
-    name: body.name,
-    source_peer_id: record.owner,
-    target_peer_id: body.target_peer_id,
-    requires_interface: body.requires_interface,
-    desired_ipv4_cidr: body.desired_ipv4_cidr,
-    desired_ipv6_cidr: body.desired_ipv6_cidr,
-    interface_parent: body.interface_parent,
-    fully_transparent: body.fully_transparent,
-    bandwidth_limit_mbps: body.bandwidth_limit_mbps,
-    routes: body.routes.map(compact),
-  };
+  return settingsOf("service", { ...body, source_peer_id: record.owner, routes: body.routes.map(compact) });
 }
 
 function clientSubject(peer: LocalPeer, record: LiveRecord): Subject {
