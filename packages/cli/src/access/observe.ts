@@ -85,10 +85,11 @@ export function observedState(observed: Omit<ObservedAccess, "requiresApproval">
 }
 
 /** Returns the reply, or `undefined` if the agent is too old for the request or the caller lacks the required scope. */
-export async function unlessUnavailable<T>(reply: Promise<T>): Promise<T | undefined> {
+export async function unlessUnavailable<T>(reply: Promise<T>, onForbidden?: () => void): Promise<T | undefined> {
   try {
     return await reply;
   } catch (error) {
+    if (error instanceof ApiError && error.code === "FORBIDDEN") onForbidden?.();
     if (error instanceof ApiError && (error.code === "NOT_FOUND" || error.code === "FORBIDDEN")) return undefined;
     throw error;
   }

@@ -4,41 +4,35 @@ import { ApiError, type Change, type Client, ConnectionError, type History, type
 import { isUnknownQuery } from "@arctic/client/internal";
 import type { ClusterView, Configuration, HistoryReader } from "@arctic/planner";
 import { withMembers } from "@arctic/planner";
-import { observeAccess, observedState, unlessUnavailable } from "../access/observe.ts";
+import { type ObservedAccess, observedState, readPolicy, unlessUnavailable } from "../access/observe.ts";
 import { explainNoHistory } from "../compat/old-agents.ts";
 import { EXIT, Failure } from "../host/failure.ts";
+
+interface Cluster extends ClusterView {
+  readonly policy: ObservedAccess | undefined;
+}
 
 /**
  * Reads the cluster's lists. A list is empty if the agent is too old for it or the caller may not read it. `missing`
  * names the lists that the caller may not read.
  */
-export async function readCluster(client: Client): Promise<ClusterView & { readonly missing: readonly string[] }> {
+export async function readCluster(client: Client): Promise<Cluster & { readonly missing: readonly string[] }> {
   const missing: string[] = [];
-  const list = <T>(what: string, reply: Promise<T[]>) =>
-    reply.catch((error: unknown): T[] => {
-      if (!(error instanceof ApiError && (error.code === "NOT_FOUND" || error.code === "FORBIDDEN"))) throw error;
-      if (error.code === "FORBIDDEN") missing.push(what);
-      return [];
-    });
-  const [peers, services, networks, rules, devices, failovers, servers, domains, access] = await Promise.all([
+  const [peers, services = [], policy, access] = await Promise.all([
     client.allPeers(),
-    list("services", client.allServices()),
-    list("networks", client.allNetworks()),
-    list("rules", client.allRules()),
-    list("devices", client.allDevicesWithEnrolled()),
-    unlessUnavailable(client.allFailovers()),
-    unlessUnavailable(client.allServers()),
-    unlessUnavailable(client.allDomains()),
+    unlessUnavailable(client.allServices(), () => missing.push("services")),
+    unlessUnavailable(readPolicy(client), () => missing.push("devices", "networks", "rules")),
     unlessUnavailable(client.getAccess()),
   ]);
-  return { peers, services, networks, rules, devices, failovers, servers, domains, access, missing: missing.sort() };
+  const lists = { networks: [], rules: [], devices: [], ...policy };
+  return { ...lists, peers, services, policy, access, missing: missing.sort() };
 }
 
 /**
  * Like {@link readCluster}, but throws a Failure if the caller may not read a list. Use it if a partial view would give
  * a wrong result.
  */
-export async function readWholeCluster(client: Client): Promise<ClusterView> {
+export async function readWholeCluster(client: Client): Promise<Cluster> {
   const { missing, ...view } = await readCluster(client);
   if (missing.length === 0) return view;
   throw new Failure(EXIT.authentication, "FORBIDDEN", `${missingText(missing)}. Nothing was done.`, {
@@ -52,8 +46,8 @@ export function missingText(missing: readonly string[]): string {
 }
 
 export async function readConfiguration(client: Client): Promise<Configuration> {
-  const [view, policy] = await Promise.all([readWholeCluster(client), observeAccess(client)]);
-  return withMembers(observedState(policy), view);
+  const cluster = await readWholeCluster(client);
+  return withMembers(observedState(cluster.policy), cluster);
 }
 
 /** Reads the history from the newest change backwards, until `isEnough` returns true or the history ends. */

@@ -46,18 +46,18 @@ export async function contactOf(cluster: KnownCluster, config: Config, flags: Se
 
 /** Throws a Failure if the answering agent is too old for a merge. */
 export async function readSide({ client, clusterId }: Contact, config: Config) {
-  const access = await client.getAccess();
+  const policy = await readPolicy(client);
+  const access = policy.status;
   if (!takesChangeSets(access))
     throw new Failure(EXIT.general, "MERGE_REFUSED", `the agent at ${client.currentEndpoint()} is too old to merge.`, {
       next: `Nothing was changed. Upgrade Arctic on all hosts of ${clusterId}.`,
     });
-  const [facts, status, license, peers, services, policy] = await Promise.all([
+  const [facts, status, license, peers, services] = await Promise.all([
     client.getMergeFacts(),
     client.getStatus(),
     client.getLicense(),
     client.allPeers(),
     client.allServices(),
-    readPolicy(client),
   ]);
   return {
     client,

@@ -1,5 +1,5 @@
 import * as Flags from "@oclif/core/flags";
-import { observeAccess, unlessUnavailable } from "../../access/observe.ts";
+import { unlessUnavailable } from "../../access/observe.ts";
 import { hiddenNamesWarnings } from "../../compat/old-agents.ts";
 import { composeFrom } from "../../compose/export.ts";
 import { composeText } from "../../compose/format.ts";
@@ -38,13 +38,7 @@ export default class ComposeExport extends ClusterCommand {
     ]);
     warn(hiddenNamesWarnings(cluster.peers));
     const leaveOut = (what: string) => say(oneLine(`Not in the file: ${what}.`));
-    const value = composeFrom(
-      cluster.peers,
-      cluster.services,
-      flags["license-file"],
-      await observeAccess(client),
-      leaveOut,
-    );
+    const value = composeFrom(cluster.peers, cluster.services, flags["license-file"], cluster.policy, leaveOut);
     for (const { name, approval } of cluster.access?.requires_approval ? cluster.services : [])
       if (approval === "missing") leaveOut(`that the service ${name} is not approved. Applying the file approves it`);
     if (cluster.access?.delegated_groups !== undefined)
