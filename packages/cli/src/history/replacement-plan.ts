@@ -4,6 +4,7 @@ import type { PeerId } from "@arctic/core";
 import {
   type Configuration,
   delegationFrom,
+  diff,
   inOrder,
   isEnded,
   type Plan,
@@ -11,6 +12,7 @@ import {
   type Step,
   type Subject,
   settingsOfDelegation,
+  subjectAfter,
   successorOf,
   withPeersMapped,
 } from "@arctic/planner";
@@ -58,21 +60,16 @@ export function replacementPlan(legacy: Legacy, newId: string, { subjects, peers
   // Do not move unapproved services: creating a service approves it, and the old host may have been stolen.
   const blocked = missing.filter(({ isBlocked }) => isBlocked);
   const { addresses: _, ...inherited } = legacy.settings;
-  const wantedSteps: Step[] = [
-    ...subjects
-      .filter(({ id }) => id === newId)
-      .map((present) => ({ type: "peer", present, wanted: { ...present.settings, ...inherited } })),
-    ...subjects
-      .filter(({ settings }) => peersIn(settings).includes(legacy.id))
-      .map((present) => ({
-        type: present.type,
-        present,
-        wanted: present.type === "delegation" ? withHeir(present.settings, legacy.id, newId) : moved(present.settings),
-      })),
-    ...missing
-      .filter(({ isBlocked }) => !isBlocked)
-      .map(({ settings }) => ({ type: "service", wanted: moved(settings) })),
-  ];
+  const settingsAfter = ({ type, id, settings }: Subject): Settings => {
+    if (id === newId) return { ...settings, ...inherited };
+    if (!peersIn(settings).includes(legacy.id)) return settings;
+    return type === "delegation" ? withHeir(settings, legacy.id, newId) : moved(settings);
+  };
+  const kept = subjects.map((subject) => ({ ...subject, settings: settingsAfter(subject) }));
+  const recreated = missing
+    .filter(({ isBlocked }) => !isBlocked)
+    .map(({ settings }) => subjectAfter("service", moved(settings), undefined));
+  const wantedSteps = diff({ subjects }, { subjects: [...kept, ...recreated] });
   const leadsNowhere = ({ type, wanted = {} }: Step) =>
     type === "service" && (wanted.source_peer_id === wanted.target_peer_id || isGone(wanted.target_peer_id));
   // The other gateways of a failover pass its key to the new host, so the devices' files stay valid.
