@@ -47,7 +47,7 @@ export interface PegasusPeer {
 export interface LinkAlert {
   readonly fingerprint: string;
   /**
-   * - `link_wanted`: the peer has used a reverse link for a session that another worker serves.
+   * - `link_wanted`: the peer has used a reverse link for a session that another worker serves, or has new workers.
    * - `path_doubted`: a client waits in vain, or the parent asks for a check.
    */
   readonly cause: "link_failed" | "link_wanted" | "path_doubted";

@@ -7,12 +7,14 @@ import type { Flow } from "../../src/pegasus/flows/flow.ts";
 import { MemoryBudget } from "../../src/pegasus/flows/memory-budget.ts";
 import type { Mux } from "../../src/pegasus/flows/mux.ts";
 import { Session } from "../../src/pegasus/flows/session.ts";
+import { reverseRestMs } from "../../src/pegasus/flows/timers.ts";
 import type { OpenRequest } from "../../src/pegasus/frames/frame.ts";
 import { createTlsIdentity, type TlsIdentity } from "../../src/pegasus/link/certificate.ts";
 import { systemNetwork } from "../../src/pegasus/link/system-network.ts";
 import { PeerNetwork } from "../../src/pegasus/paths/peer-network.ts";
 import { RelayClient } from "../../src/pegasus/paths/relay-client.ts";
 import { dialPeer } from "../../src/pegasus/peers/dial.ts";
+import { RetryQueue } from "../../src/pegasus/peers/retry-queue.ts";
 import { freePort } from "./pegasus/splice-world.ts";
 
 const cleanUps: (() => void)[] = [];
@@ -238,6 +240,30 @@ describe("two hosts that cannot dial each other", () => {
     expect(await muxTo(entry, exit, 1500)).toBeUndefined();
     await expect.poll(() => relay.refusals).toContain("this host does not relay for other peers");
   });
+});
+
+test("a host that cannot be dialled gets new flows after either data plane is replaced under an open flow", async () => {
+  const delays = vi.spyOn(RetryQueue.prototype, "after");
+  cleanUps.push(() => delays.mockRestore());
+  const [hub, branch] = [await startHost("hub"), await startHost("branch")];
+  const hubPlan = planOf({ peers: [hidden(branch.peer)], services: [service("entry", branch.peer)] });
+  const branchPlan = planOf({ peers: [hub.peer], services: [service("exit", hub.peer)] });
+  hub.apply(hubPlan);
+  branch.apply(branchPlan);
+  const flows = [openFlow(await muxTo(hub, branch))];
+  await expect.poll(() => delays.mock.calls.map(([delayMs]) => delayMs)).toContain(reverseRestMs);
+
+  const nextHub = await startHost("hub", 1, hub);
+  nextHub.apply(hubPlan);
+  hub.workers[0]?.retire();
+  const mux = await muxTo(nextHub, branch, 60_000);
+  flows.push(openFlow(mux));
+
+  (await startHost("branch", 1, branch)).apply(branchPlan);
+  branch.workers[0]?.retire();
+  await expect.poll(() => linksTo(nextHub, branch)?.mux === mux).toBe(false);
+  flows.push(openFlow(await muxTo(nextHub, branch)));
+  for (const flow of flows) expect(String(await flow.ask(Buffer.from("hello")))).toBe("hello");
 });
 
 test("the tunnel's packets travel over the links if UDP does not pass", async () => {

@@ -79,6 +79,8 @@ export const reverseDialFirstMs = 300;
 export const reverseDialLongestMs = 30_000;
 /** The longest interval between the reverse links that are dialled to find the peer's other workers. */
 export const reverseOfferLongestMs = 1000;
+/** An unused reverse link that lasts this long is in reserve. A peer that declines a link closes it at once. */
+export const reverseReserveMs = 4000;
 /** A peer that has closed its idle links gets no reverse links for this long, because it has shown that it can dial. */
 export const reverseRestMs = 60 * 60_000;
 

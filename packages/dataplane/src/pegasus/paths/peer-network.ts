@@ -90,6 +90,8 @@ export class PeerNetwork {
       const peer = this.#plan.peers.find((one) => one.peerId === peerId);
       if (peer !== undefined) this.#alert({ fingerprint: peer.tlsFingerprint, cause: "path_doubted" });
     });
+    // A peer's former workers keep their sessions, so nothing else shows that its new workers need reverse links.
+    const offerLinks = (fingerprint: string) => this.#alert({ fingerprint, cause: "link_wanted" });
     this.#served = new ServedLinks({
       clock: network.clock,
       worker,
@@ -103,12 +105,14 @@ export class PeerNetwork {
       onAbort: (request, fingerprint) => options.onAbortFromEntry?.(request, fingerprint),
       onReverse: (connection) => this.#links.offer(connection),
       onLost: (fingerprint) => this.#lost(fingerprint),
+      onReserveLost: offerLinks,
     });
     this.#links = new LinksByPeer({
       network,
       worker,
       memory,
       onAbort: (request, peerId) => options.onAbortFromExit?.(request, peerId),
+      onReplaced: offerLinks,
       viaRelays: ({ peerId, tlsFingerprint }) =>
         [...this.#relayClients]
           .filter(([relayId]) => relayId !== peerId)
@@ -119,6 +123,7 @@ export class PeerNetwork {
       worker: RELAY_WORKER,
       memory,
       onDown: (peerId) => this.#relayClients.get(peerId)?.lost(),
+      onReplaced: offerLinks,
     });
     this.#packetCarriers = worker === 0 ? new PacketCarriers((peerId) => this.#links.linksTo(peerId)) : undefined;
     this.#relay = new LinkRelay({

@@ -1,6 +1,7 @@
 import { backoffMs } from "@arctic/core/internal/pacing";
 import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
+import type { Clock } from "../flows/clock.ts";
 import { FIRST_MESSAGE_CHANNEL, type PeerLink, roleOf } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { AuthenticatedSocket } from "./network.ts";
@@ -108,4 +109,41 @@ export function redialDelayMs(peer: PegasusPeer, failures: number, isAwaited: bo
  */
 export function betterLinkDelayMs(peer: PegasusPeer, failures: number): number {
   return Math.min(profileOf(peer).links.betterLinkLongestMs, TIMERS.dialBetterLinkEveryMs * 4 ** failures);
+}
+
+/** Holds one reverse link that no channel needs yet. */
+export class ReserveLink {
+  readonly #clock: Clock;
+  #socket: AuthenticatedSocket | undefined;
+  #heldAt = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Closes the link if another link is in reserve. */
+  put(socket: AuthenticatedSocket): void {
+    if (this.#socket !== undefined) {
+      socket.close();
+      return;
+    }
+    this.#socket = socket;
+    this.#heldAt = this.#clock.nowMs();
+    socket.hold(() => {
+      if (this.#socket === socket) this.#socket = undefined;
+    });
+  }
+
+  take(): AuthenticatedSocket | undefined {
+    const socket = this.#socket;
+    this.#socket = undefined;
+    return socket;
+  }
+
+  /** Closes the link, but not so early that the peer takes it for a declined offer. The peer then offers new links. */
+  release(): void {
+    const socket = this.take();
+    const waitMs = this.#heldAt + TIMERS.reverseReserveMs - this.#clock.nowMs();
+    if (socket !== undefined) this.#clock.after(Math.max(0, waitMs), () => socket.close());
+  }
 }

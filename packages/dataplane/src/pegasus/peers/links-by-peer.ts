@@ -17,6 +17,8 @@ export interface LinksByPeerOptions
   readonly onAbort?: (request: OpenRequest, peerId: string) => void;
   /** Called when the last link to a peer is lost. */
   readonly onDown?: (peerId: string) => void;
+  /** Called when a peer says that its data plane is being replaced. */
+  readonly onReplaced?: (fingerprint: string) => void;
 }
 
 /** With up to this many peers all links stay open, which saves the first connection three round trips. */
@@ -94,10 +96,11 @@ export class LinksByPeer {
     this.#dialIfResting([...this.#peersById.values()].find((peer) => peer.tlsFingerprint === fingerprint));
   }
 
-  /** Dials no further sessions. Each open session closes after its last flow. */
+  /** Dials no further sessions, and makes the peers offer links to the next workers. Each session closes after its last flow. */
   retire(): void {
     this.#isRetired = true;
     for (const links of [...this.#currentByPeer.values()]) this.#leave(links);
+    for (const links of this.#leaving) links.reserve.release();
   }
 
   close(reason: string): void {
@@ -129,7 +132,7 @@ export class LinksByPeer {
   }
 
   #dial(peer: PegasusPeer): void {
-    const { onDown, onAbort, ...options } = this.#options;
+    const { onDown, onAbort, onReplaced, ...options } = this.#options;
     const links: PeerLinks = new PeerLinks(
       peer,
       {
@@ -142,6 +145,7 @@ export class LinksByPeer {
           if (this.#currentByPeer.get(peer.peerId) !== links) return;
           this.#leave(links);
           this.#dial(links.peer);
+          onReplaced?.(peer.tlsFingerprint);
         },
       },
       this.#uplinks,

@@ -18,6 +18,7 @@ import {
   isSameUplink,
   type LinkSlot,
   pathOf,
+  ReserveLink,
   redialDelayMs,
   twinsOf,
   withAddressFirst,
@@ -57,8 +58,7 @@ export class PeerLinks {
   /** How many message channels the session has asked for. They stay until the session ends. */
   #messageChannels = 0;
   readonly #waiting: MuxWaiters;
-  /** A reverse link that no channel needs yet. */
-  #reserve: AuthenticatedSocket | undefined;
+  readonly reserve: ReserveLink;
   /** The address that answered last. */
   #address: string | undefined;
   /** Whether the last answer came over a relay. */
@@ -73,6 +73,7 @@ export class PeerLinks {
     this.#options = options;
     this.#clock = options.network.clock;
     this.#waiting = new MuxWaiters(this.#clock);
+    this.reserve = new ReserveLink(this.#clock);
     this.#renewal = new Renewal({
       clock: this.#clock,
       dial: (done) => this.#dialBetter(done),
@@ -144,14 +145,8 @@ export class PeerLinks {
   /** Uses a reverse link, or keeps it in reserve. Closes it if another link is already in reserve. */
   offer(connection: AuthenticatedSocket): void {
     if (this.#use(connection)) return;
-    if (this.#reserve !== undefined || this.#isClosed || connection.kind === "line") {
-      connection.close();
-      return;
-    }
-    this.#reserve = connection;
-    connection.hold(() => {
-      if (this.#reserve === connection) this.#reserve = undefined;
-    });
+    if (this.#isClosed || connection.kind === "line") connection.close();
+    else this.reserve.put(connection);
   }
 
   /** The mux to open flows on; undefined while the first channel has no link. */
@@ -193,7 +188,7 @@ export class PeerLinks {
   close(reason: string): void {
     this.#isClosed = true;
     this.#renewal.stop();
-    this.#reserve?.close();
+    this.reserve.take()?.close();
     this.#waiting.answer(undefined);
     for (const at of this.#slots.keys()) this.#closeSlot(at, reason);
     this.#session.close(reason);
@@ -236,9 +231,8 @@ export class PeerLinks {
   }
 
   #dial(at: number): void {
-    const reserve = this.#reserve;
-    if (reserve !== undefined && this.#isOnBestLine(at)) {
-      this.#reserve = undefined;
+    const reserve = this.#isOnBestLine(at) ? this.reserve.take() : undefined;
+    if (reserve !== undefined) {
       this.#sendPreface(at, reserve);
       return;
     }

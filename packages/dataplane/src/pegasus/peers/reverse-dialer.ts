@@ -81,10 +81,7 @@ export class ReverseDialer {
     if (this.#cancelDial === undefined) this.#retryIn(TIMERS.reverseDialFirstMs);
   }
 
-  /**
-   * Ends a rest, because the peer has asked another worker of this host for a link that the other worker does not
-   * serve.
-   */
+  /** Ends a rest, because a worker of the peer may lack a link. */
   wake(): void {
     this.#allowOffers();
     if (this.#isResting) this.lost();

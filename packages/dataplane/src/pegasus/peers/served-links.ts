@@ -26,6 +26,8 @@ export interface ServedLinksOptions {
   readonly memory: MemoryBudget;
   /** Whether workers of a former data plane of this host still serve their sessions on this port. */
   hasFormerWorkers(): boolean;
+  /** Called when a link closes that the peer has kept in reserve. */
+  onReserveLost?(fingerprint: string): void;
   /** Whether a peer in the plan has this certificate. */
   isKnown(fingerprint: string): boolean;
   profileFor?(fingerprint: string): PathProfile;
@@ -156,6 +158,7 @@ export class ServedLinks {
    */
   serve(connection: AuthenticatedSocket, used: (preface: Preface) => void = () => {}): PeerLink {
     let isUsed = false;
+    const isReserveAt = this.#options.clock.nowMs() + TIMERS.reverseReserveMs;
     const link: PeerLink = connection.open({
       prefaceBytes: PREFACE_BYTES,
       onPreface: (bytes) => {
@@ -168,6 +171,7 @@ export class ServedLinks {
         this.#links.delete(link);
         for (const session of this.#sessionsByKey.values()) session.lose(link);
         if (isUsed) this.#options.onLost(link.fingerprint);
+        else if (this.#options.clock.nowMs() >= isReserveAt) this.#options.onReserveLost?.(link.fingerprint);
       },
     });
     this.#links.add(link);
