@@ -21,11 +21,14 @@ const SIMULATED_LINES = "packages/dataplane/test/unit/pegasus/lines/*.test.ts";
 const MANY_NODES = "packages/host/test/integration/presence.test.ts";
 const SYSTEM_TESTS = ["test/system/**/*.test.ts", "packages/*/test/system/**/*.test.ts"];
 
-/** The CLI's tests that start from a cluster of several hosts, and do not depend on the answering peer. */
+/**
+ * The CLI's tests that start from a cluster of several hosts. Two files need several reachable hosts: the load balancer
+ * dials all members, and the test of failovers revokes the first.
+ */
 const CLI_ON_CLUSTERS = [
-  "packages/cli/test/integration/names/*.test.ts",
-  "packages/cli/test/integration/moving/gateway-rules.test.ts",
-  "packages/cli/test/integration/operator/{export,help-desk,rights,views}.test.ts",
+  "packages/cli/test/integration/{names,diagnosis}/*.test.ts",
+  "packages/cli/test/integration/moving/{gateway-rules,import}.test.ts",
+  "packages/cli/test/integration/operator/{change-sets,costs,export,help-desk,removal,rights,views}.test.ts",
 ];
 
 /** Each project is named for the question that its tests answer. */
@@ -57,12 +60,13 @@ export const PROJECTS: readonly Project[] = [
     name: "nat-headquarters",
     workload: "waiting",
     layout: "headquarters",
-    include: [...CLI_ON_CLUSTERS, "packages/cli/test/integration/*/{costs,import,removal}.test.ts"],
+    include: [...CLI_ON_CLUSTERS, "packages/cli/test/integration/operator/{merge,plans}.test.ts"],
   },
   {
     name: "nat-branch",
     workload: "waiting",
     layout: "branch",
+    // A client secret is never relayed, so its operator must work at the enrolling gateway.
     include: [...CLI_ON_CLUSTERS, "packages/cli/test/integration/sign-in/*.test.ts"],
   },
 ];

@@ -40,5 +40,6 @@ describeUnlessMissing(await missingForWorld(), "the manual's page on Active Dire
       ["active-directory", "output"],
     ],
     { "start the directory": startDirectory },
+    "nat",
   );
 });

@@ -3,8 +3,12 @@ import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { testPages } from "./support/pages.ts";
 
 describeUnlessMissing(await missingForWorld(), "the manual's page on names, on fresh hosts", () => {
-  testPages([
-    ["connect-two-sites", "exit codes"],
-    ["names", "output"],
-  ]);
+  testPages(
+    [
+      ["connect-two-sites", "exit codes"],
+      ["names", "output"],
+    ],
+    {},
+    "nat",
+  );
 });

@@ -1,15 +1,12 @@
-import { isIP } from "node:net";
-import type { Device, Peer } from "@arctic/client";
+import type { Device } from "@arctic/client";
 import { capabilitiesOfPeer } from "@arctic/client/portable";
-import type { Cidr } from "@arctic/core/cidr";
-import { isInCidr, parseAnyAddress, parseCidr } from "@arctic/core/cidr";
-import { NOT_PUBLIC } from "@arctic/core/internal";
-import { type ClusterProblem, isAgent, problemsOf } from "@arctic/planner";
+import { type ClusterProblem, problemsOf } from "@arctic/planner";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { NEW_FILE_ADVICE, namesText } from "../session/file-watch.ts";
+import { onlyBareAddress } from "../session/public-peers.ts";
 import type { Color, Paint } from "../view/color.ts";
 import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
@@ -52,20 +49,6 @@ export default class Doctor extends ClusterCommand {
     if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
     else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;
   }
-}
-
-/** Returns the only member with a public address, if it announces no name. */
-function onlyBareAddress(peers: readonly Peer[]): Peer | undefined {
-  const agents = peers.filter(isAgent);
-  const publicHostsOf = ({ addresses }: Peer) =>
-    addresses.map((text) => text.replace(/^\[|\]?:\d+$/g, "")).filter((host) => !isPrivate(host));
-  const [hub, second] = agents.filter((peer) => publicHostsOf(peer).length > 0);
-  return hub && !second && agents.length > 1 && publicHostsOf(hub).every((host) => isIP(host) !== 0) ? hub : undefined;
-}
-
-function isPrivate(host: string): boolean {
-  const address = parseAnyAddress(host);
-  return address !== undefined && NOT_PUBLIC.some((text) => isInCidr(parseCidr(text) as Cidr, address));
 }
 
 function hasOldGatewayKey({ file_status }: Device): boolean {

@@ -75,6 +75,24 @@ export async function openSession(given: SessionFlags, kind: SessionKind): Promi
   };
 }
 
+/** Returns a client for a configured member other than this peer, or `undefined` if none answers. */
+export async function clientWithout(
+  peer: PeerId,
+  { cluster, config, auth }: Session,
+  flags: SessionFlags,
+): Promise<Client | undefined> {
+  if (cluster === undefined || auth.type !== "credentials") return undefined;
+  const others = { ...cluster, peers: cluster.peers.filter(({ peer_id }) => peer_id !== peer) };
+  const endpoints = endpointsOf(others);
+  if (endpoints.length === 0) return undefined;
+  const timeouts = { timeoutMs: timeoutMsOf(flags, config), acceptTimeoutMs: acceptTimeoutMsOf(flags, config) };
+  const client = openClient({ ...timeouts, endpoints, auth, trust: trustOfCluster(others) });
+  return client.getIdentity().then(
+    () => client,
+    () => undefined,
+  );
+}
+
 /**
  * Adds the address, certificate and token of this host's agent, unless the flags name another agent. A given token is
  * kept.

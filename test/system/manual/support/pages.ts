@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Actions, followPage, wordsOf } from "./follow-page.ts";
 import type { Layout } from "./sites.ts";
-import { makeSites, type Sites } from "./sites.ts";
+import { makeSites, moveOperatorToBranch, type Sites } from "./sites.ts";
 
 /** To write the output into the pages: `ARCTIC_RECORD=1 npm test -- test/system/manual` */
 const isRecording = process.env.ARCTIC_RECORD !== undefined;
@@ -37,6 +37,7 @@ export function testPages(pages: readonly Page[], actions?: Actions, layout?: La
   test.each(pages)("the commands of %s.md run as written: %s", { timeout: PAGE_LIMIT_MS }, async (name, checked) => {
     const path = new URL(`../../../../docs/tasks/${name}.md`, import.meta.url);
     const page = readFileSync(path, "utf8");
+    if (layout === "branch" && name === pages[1]?.[0]) await moveOperatorToBranch(sites);
     const seen = await followPage(sites, page, actions);
     expect(seen).toContain("```console");
     if (isRecording && (layout === undefined || checked === "output")) writeFileSync(path, seen);

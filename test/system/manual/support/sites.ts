@@ -52,8 +52,23 @@ export function startScript(program: string, isReady: string): string {
 until grep -qs ${isReady} ${log}; do kill -0 $! || { cat ${log}; exit 1; }; sleep 0.1; done`;
 }
 
-/** With "nat", each host but site-a is behind a NAT router of its own, and all have the same private address. */
-export type Layout = "public" | "nat";
+/**
+ * With "nat", each host but site-a is behind a NAT router of its own, and all have the same private address. With
+ * "branch", site-a's operator also moves to site-b after the first page.
+ */
+export type Layout = "public" | "nat" | "branch";
+
+/** From now on, `arctic` on site-a keeps its files, but runs in site-b's network and calls site-b's agent. */
+export async function moveOperatorToBranch(sites: Sites): Promise<void> {
+  const pid = (await sites.run("site-b", "cat /run/init.pid")).output.trim();
+  const { code, output } = await sites.run(
+    "site-a",
+    `set -e; arctic cache refresh; arctic config set default_peer site-b; cp "$(command -v arctic)" /run/arctic-cli
+    printf '#!/bin/sh\\nexec nsenter --target ${pid} --net /run/arctic-cli "$@"' >/run/at-branch; chmod +x /run/at-branch
+    mount --bind /run/at-branch "$(command -v arctic)"; arctic status | grep 'as seen from site-b'`,
+  );
+  if (code !== 0) throw new Error(`the operator cannot work through site-b:\n${output}`);
+}
 
 export interface Ran {
   readonly code: number;

@@ -27,7 +27,9 @@ export default class ClusterCertificates extends ClusterCommand {
     );
     const missing = found.filter(({ certificate }) => certificate === undefined).map(({ name }) => name);
     if (missing.length === 0) return;
-    say(`No agent with the right certificate answered for ${missing.join(", ")}.`);
+    say(
+      `No agent with the right certificate answered for ${missing.join(", ")}. If this host cannot dial them, run the command where the certificates are needed.`,
+    );
     process.exitCode = EXIT.partial;
   }
 }

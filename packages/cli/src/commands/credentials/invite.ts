@@ -2,11 +2,12 @@ import * as Flags from "@oclif/core/flags";
 import { scopeFlags, scopesFrom } from "../../flags/scopes-flag.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfClientNamed } from "../../session/pick.ts";
+import { ticketIssuer } from "../../session/public-peers.ts";
 
 export default class CredentialsInvite extends ClusterCommand {
   static override summary = "Create a ticket with which another operator or machine can log in.";
   static override description =
-    "Run arctic login TICKET on the other machine. It must be able to reach the answering peer, and gets a credential " +
+    "Run arctic login TICKET on the other machine. It must be able to reach the answering peer, or a relay if that peer is behind NAT. It gets a credential " +
     "of its own, which the history shows under this name. The ticket works once, within one hour. Keep it secret until then.";
   static override examples = [
     "arctic credentials invite --name bob --role operator",
@@ -22,7 +23,8 @@ export default class CredentialsInvite extends ClusterCommand {
     const scopes = scopesFrom(flags);
     const { client } = await this.connect(flags);
     await warnOfClientNamed(client, flags.name);
-    const invited = await client.createLogin({ name: flags.name, scopes });
+    const issuer = await ticketIssuer(client, flags);
+    const invited = await issuer.createLogin({ name: flags.name, scopes });
     this.print(
       flags,
       invited,

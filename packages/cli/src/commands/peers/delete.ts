@@ -8,6 +8,7 @@ import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfDnsClients, warnOfLostFiles } from "../../session/losses.ts";
 import { pickPeer, withName } from "../../session/pick.ts";
+import { clientWithout } from "../../session/session.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { findTicket, openTickets, withdraw } from "../../ticket/open-tickets.ts";
 import { say } from "../../view/output.ts";
@@ -53,8 +54,10 @@ export default class PeersDelete extends ClusterCommand {
     // A stolen host must not delay its revocation, so a script does not wait for its answer.
     if (!flags.yes && peer.state === "connected") await warnOfDnsClients(client.viaPeer(peer.id));
     await confirm(`Revoke ${name}? This is permanent.`, flags);
-    const revoked = await session.client.deletePeer(peer.id, flags.reason);
-    savePeers(session, await session.client.allPeers());
+    // No agent revokes itself.
+    const revoker = (peer.is_local ? await clientWithout(peer.id, session, flags) : undefined) ?? client;
+    const revoked = await revoker.deletePeer(peer.id, flags.reason);
+    savePeers(session, await revoker.allPeers());
     this.print(flags, { ...revoked, deleted: peer.id }, () => `Revoked ${name}.`);
   }
 }

@@ -8,6 +8,7 @@ import { FUTURE_PEER } from "../../access/preview.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { askText } from "../../host/prompt.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
+import { ticketIssuer } from "../../session/public-peers.ts";
 import { invite, inviteSeveral, joinInstructions } from "../../ticket/invite.ts";
 import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
@@ -15,8 +16,8 @@ import { say } from "../../view/output.ts";
 export default class PeersInvite extends PolicyCommand {
   static override summary = "Create a ticket with which a new host can join this cluster.";
   static override description =
-    "Run arctic join TICKET on the new host. It must be able to reach the answering peer. The ticket works once, within " +
-    "one hour. Keep it secret: the first host that uses it joins the cluster. It has the addresses that the answering peer " +
+    "Run arctic join TICKET on the new host. It must be able to reach the answering peer, or a relay if that peer is behind NAT. The ticket works once, within " +
+    "one hour. Keep it secret: the first host that uses it joins the cluster. It has the addresses that this peer " +
     "announces. To change them, use arctic peers update --address.\n\n" +
     "With --uses or --expires, the command prints a shared ticket, for cloud-init or Ansible. Every member honours it. " +
     "arctic peers list --all shows its remaining uses, and arctic peers delete withdraws it.";
@@ -62,14 +63,13 @@ export default class PeersInvite extends PolicyCommand {
     const name = flags.name ?? (await askSiteName(flags));
     const change = await siteChange(session.client, flags, FUTURE_PEER, name);
     if (change !== undefined && !(await this.mayChange(session.client, [change], flags))) return;
-    const invited = await invite(session.client, session.cluster);
-    const network = await addSite(session.client, flags, invited.peer_id as PeerId, name).catch(
-      async (error: unknown) => {
-        // Withdraw the ticket. If that fails too, the ticket expires unused, because its secret was never shown.
-        await session.client.deleteTicket(invited.peer_id).catch(() => undefined);
-        throw error;
-      },
-    );
+    const issuer = await ticketIssuer(session.client, flags);
+    const invited = await invite(issuer, session.cluster);
+    const network = await addSite(issuer, flags, invited.peer_id as PeerId, name).catch(async (error: unknown) => {
+      // Withdraw the ticket. If that fails too, the ticket expires unused, because its secret was never shown.
+      await issuer.deleteTicket(invited.peer_id).catch(() => undefined);
+      throw error;
+    });
     this.print(flags, { ...invited, network }, () => joinInstructions(invited, name));
     if (network === undefined) return;
     say(`Its LAN is the network ${network.name}. The access rules apply to it as soon as the host has joined.`);

@@ -17,6 +17,7 @@ import type { GlobalFlags } from "../../oclif/base-command.ts";
 import { openLocalAgent, RESET_COMMAND } from "../../session/local-agent.ts";
 import { warnOfLostFiles } from "../../session/losses.ts";
 import { isEnded, pickPeer, withName } from "../../session/pick.ts";
+import { ticketIssuer } from "../../session/public-peers.ts";
 import type { Session } from "../../session/session.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { handOverPeople } from "../../sign-in/hand-over.ts";
@@ -114,7 +115,7 @@ export default class PeersReplace extends PolicyCommand {
       if (!isRevoked) await handOverPeople(client, legacy.id as Peer["id"]);
       await revoke();
     }
-    const newId = given?.id ?? (await newHost(session, legacy.id));
+    const newId = given?.id ?? (await newHost(session, await ticketIssuer(client, flags), legacy.id));
     const again = `arctic peers replace ${legacy.id} --with ${newId}`;
     if (!isRevoked) await handOverPeople(client, legacy.id as Peer["id"], newId);
     const joined = await readConfiguration(client);
@@ -194,8 +195,8 @@ async function findOld(
 }
 
 /** Prints a ticket, waits until a host has joined with it, and returns that host's id. */
-async function newHost({ client, cluster }: Session, oldId: string): Promise<Peer["id"]> {
-  const invited = await invite(client, cluster);
+async function newHost({ client, cluster }: Session, issuer: Client, oldId: string): Promise<Peer["id"]> {
+  const invited = await invite(issuer, cluster);
   const { peer_id, expires_at } = invited;
   const again = `arctic peers replace ${oldId} --with ${peer_id}`;
   say(

@@ -31,7 +31,9 @@ let office: Office;
 
 async function imported(text: string, flags = "") {
   writeFileSync(office.at("input"), text);
-  const { code, stdout, stderr } = await office.founder.run(`devices import ${office.at("input")} ${flags}`.trim());
+  const { code, stdout, stderr } = await office.founder.run(
+    `devices import ${office.at("input")} --url https://${office.agent.address()} ${flags}`.trim(),
+  );
   return { isDone: code === 0, said: stdout + stderr };
 }
 const refusal = (text: string) => ({ isDone: false, said: expect.stringContaining(text) });

@@ -22,7 +22,7 @@ afterAll(() => office?.remove());
 
 test.each([
   ["peers delete peer-1", "ben"],
-  ["peers remove-self", "anna"],
+  ["peers remove-self --peer peer-0", "anna"],
 ])("%s lists the device files that will stop working before it asks", async (line, device) => {
   const { code, stderr } = await office.founder.run(line);
   expect(code).toBe(2);
