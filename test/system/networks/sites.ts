@@ -33,6 +33,7 @@ import {
   ROUTER,
   type Setup,
   siteOf,
+  UPLINK_NUMBER,
   uplinkOf,
   WEB,
 } from "./model/layout.ts";
@@ -53,9 +54,13 @@ const VISITOR_NAT = `nft 'add table ip visitors; add chain ip visitors out { typ
   add rule ip visitors out oifname "wan0" iifname "lan0" udp dport ${DEVICE_PORT} masquerade'`;
 
 export const devicesOf = ({ deviceGateways }: Setup): readonly DeviceName[] => (deviceGateways ? DEVICES : []);
+const gatewaysBehindNat = ({ hosts }: Setup): Gateway[] =>
+  hosts.flatMap(({ name, isBehindNat }) => (isBehindNat ? name : []));
+const natAddressOf = (gateway: Gateway): string => `10.70.0.${100 + UPLINK_NUMBER[gateway]}`;
 export const placesOf = (setup: Setup): Place[] => [
   "wire",
   ...setup.hosts.map(({ name }) => name),
+  ...gatewaysBehindNat(setup).map((gateway) => `nat-${gateway}` as const),
   ...MACHINES,
   ...devicesOf(setup),
   ...(setup.deviceGateways ? ["home" as const] : []),
@@ -76,6 +81,7 @@ export async function wireUp(sites: Sites, setup: Setup): Promise<void> {
     ...MACHINES.map((machine) => shell(sites, machine, machineScript(setup, machine))),
     ...devicesOf(setup).map((device) => shell(sites, device, deviceScript(setup, device))),
     ...(setup.deviceGateways ? [shell(sites, "home", FORWARD, homeScript(setup))] : []),
+    ...gatewaysBehindNat(setup).map((gateway) => shell(sites, `nat-${gateway}`, FORWARD, natScript(gateway))),
     ...setup.hosts.map(async (host) => {
       await shell(sites, host.name, FORWARD, gatewayScript(setup, host.name));
       await configure(sites, setup, host, false);
@@ -89,8 +95,12 @@ export async function wireUp(sites: Sites, setup: Setup): Promise<void> {
 /** The wire's namespace also holds the switches of all LANs. A port is named after its machine and interface. */
 function wireScript(sites: Sites, setup: Setup): string {
   const ports: [Place, link: string, bridge: string][] = [
-    ...setup.hosts.flatMap(({ name }): [Place, string, string][] => [
-      [name, "wan0", "internet"],
+    ...gatewaysBehindNat(setup).flatMap((gateway): [Place, string, string][] => [
+      [`nat-${gateway}`, "wan0", "internet"],
+      [`nat-${gateway}`, "lan0", `uplink-${gateway}`],
+    ]),
+    ...setup.hosts.flatMap(({ name, isBehindNat }): [Place, string, string][] => [
+      [name, "wan0", isBehindNat ? `uplink-${name}` : "internet"],
       [name, "lan0", `lan-${siteOf(name)}`],
       [name, "guest0", `guests-${siteOf(name)}`],
     ]),
@@ -118,6 +128,11 @@ function wireScript(sites: Sites, setup: Setup): string {
     ),
     ...["10.70.0.1/24", "fd70::1/64", WEB[4], WEB[6]].map((address) => `address add ${address} dev internet`),
     `route add ${PUBLIC_ADDRESS} via ${uplinkOf("b")}`,
+    ...gatewaysBehindNat(setup).flatMap((gateway) => [
+      // Otherwise the wire would answer for its own address on the private side of the NAT.
+      `link set uplink-${gateway} arp off`,
+      `route add ${uplinkOf(gateway)} via ${natAddressOf(gateway)}`,
+    ]),
   ]);
   // Like a provider, the wire forwards nothing from private addresses. This chain also sees the frames
   // that the wire bridges.
@@ -141,6 +156,23 @@ function machineScript(setup: Setup, machine: Place): string {
     ...(machine === "pc-b" ? ["link set eth1 up", "address add 10.71.4.1/24 dev eth1"] : []),
   ]);
   return machine === "pc-b" ? `${script}\n${FORWARD}` : script;
+}
+
+/**
+ * A branch's NAT router. With proxy ARP, the gateway keeps the addresses and routes that its configuration expects. The
+ * operator may call the agent, as if at the host's console.
+ */
+function natScript(gateway: Gateway): string {
+  const links = ["link set wan0 up", "link set lan0 up", `address add ${natAddressOf(gateway)}/24 dev wan0`];
+  const routes = [`route add ${uplinkOf(gateway)} dev lan0`, "route add default via 10.70.0.1"];
+  return `${ip([...links, ...routes, "address add fd70::1/64 dev lan0", "route add blackhole ::/0"])}
+    sysctl -qw net.ipv4.conf.lan0.proxy_arp=1 net.ipv4.neigh.lan0.proxy_delay=0
+    nft 'add table ip nat; add chain ip nat out { type nat hook postrouting priority srcnat; }
+      add rule ip nat out oifname "wan0" masquerade
+      add chain ip nat in { type filter hook prerouting priority filter; policy drop; }
+      add rule ip nat in ct state established,related accept
+      add rule ip nat in ip saddr ${uplinkOf(gateway)} accept
+      add rule ip nat in ip saddr 10.70.0.1 tcp dport ${AGENT_PORT} accept'`;
 }
 
 /** A NAT router that also acts as the printer beside it. */

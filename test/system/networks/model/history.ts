@@ -81,7 +81,8 @@ export const setupNumberOf = (seed: number): number => Math.floor((seed - 1) / S
 export function historyOf(seed: number): History {
   const streams = createRandom(setupNumberOf(seed));
   const layout = setupFrom(diceOf(streams.fork()), setupNumberOf(seed) % 3 !== 0);
-  const setup = { ...withSettings(diceOf(streams.fork()), layout), isPhoneEnrolled: setupNumberOf(seed) % 3 === 2 };
+  const drawn = { ...withSettings(diceOf(streams.fork()), layout), isPhoneEnrolled: setupNumberOf(seed) % 3 === 2 };
+  const setup = setupNumberOf(seed) % 2 === 0 ? withBranchesBehindNat(drawn) : drawn;
   const ofPeople = Array<Change>(setup.isPhoneEnrolled ? 15 : 0).fill(addOrDeleteDevice);
   const changes = setup.deviceGateways === undefined ? CHANGES : [...CHANGES, ...DEVICE_CHANGES, ...ofPeople];
   const dice = diceOf(createRandom(seed + 2 ** 20).fork());
@@ -97,11 +98,12 @@ export function historyOf(seed: number): History {
 }
 
 export function setupText({ hosts, hasSameAddresses, isLossy, deviceGateways }: Setup): string {
-  const texts = hosts.map(({ name, configuration, allowHost, hasNamespace, isMetered, hasFlowLog }) => {
+  const texts = hosts.map(({ name, configuration, allowHost, hasNamespace, isBehindNat, isMetered, hasFlowLog }) => {
     const traits = [
       configuration,
       allowHost !== "none" && `exit_allow_host ${allowHost}`,
       !hasNamespace && "no namespace",
+      isBehindNat && "behind NAT",
       isMetered && "metered",
       hasFlowLog && "flow log",
     ];
@@ -161,6 +163,15 @@ function withSettings(dice: Dice, setup: Setup): Setup {
     isMetered: metered.includes(siteOf(host.name)),
     hasFlowLog: dice.chance(0.6),
   }));
+  return { ...setup, hosts };
+}
+
+/** Only the gateways of devices stay reachable, and gateway a. It is the relay, so it must not be metered. */
+function withBranchesBehindNat(setup: Setup): Setup {
+  const ofDevices = Object.values(setup.deviceGateways ?? {});
+  const hosts = setup.hosts.map((host) =>
+    host.name === "a" ? { ...host, isMetered: false } : { ...host, isBehindNat: !ofDevices.includes(host.name) },
+  );
   return { ...setup, hosts };
 }
 

@@ -15,7 +15,7 @@ export type Site = "a" | "b" | "c";
 export const MACHINES = ["pc-a", "guest-a", "pc-b", "guest-b", "inner", "pc-c"] as const;
 export const DEVICES = ["laptop", "phone", "kiosk"] as const;
 export type DeviceName = (typeof DEVICES)[number];
-export type Place = Gateway | (typeof MACHINES)[number] | DeviceName | "home" | "wire" | "core";
+export type Place = Gateway | (typeof MACHINES)[number] | DeviceName | `nat-${Gateway}` | "home" | "wire" | "core";
 export type Family = 4 | 6;
 
 /** What stays the same for the life of a cluster. */
@@ -38,6 +38,8 @@ export interface Host {
   /** Which addresses of the host's first LAN its `exit_allow_host` lists. */
   readonly allowHost: "none" | "real" | "mapped";
   readonly hasNamespace: boolean;
+  /** Whether the uplink leads through a NAT router that has no IPv6, and lets only the operator in. */
+  readonly isBehindNat?: boolean;
   readonly isMetered?: boolean;
   readonly hasFlowLog?: boolean;
 }
