@@ -152,6 +152,22 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     expect(await site.ask("laptop", `tcp ${FIXED} 7000`)).not.toBe(LAPTOP);
   });
 
+  test("serves a further LAN only if the host's setting lists it", async () => {
+    const addresses = async (verb: string) => {
+      for (const [place, number] of [
+        ["gateway", 1],
+        ["server", 10],
+      ] as const) {
+        const link = `$(ip -o address show to ${LAN} | awk '{ print $2; exit }')`;
+        await site.shell(place, `for lan in 77 78; do ip address ${verb} 10.71.$lan.${number}/24 dev ${link}; done`);
+      }
+    };
+    await addresses("add");
+    await expectAnswer("server", "10.71.77.1", WIKI, "10.71.3.20");
+    expect(await dig("server", "10.71.78.1", WIKI)).toBe("no answer");
+    await addresses("delete");
+  });
+
   test("stays closed while the table is flushed", async () => {
     site.dataplane.process.kill("SIGSTOP");
     try {

@@ -85,6 +85,7 @@ async function wireUp(world: World<Place>): Promise<void> {
 
 async function siteIn(world: World<Place>): Promise<Site> {
   const settings = {
+    ARCTIC_DNS_LANS: "10.71.77.0/24",
     // A device has only IPv4, but each setting may name both families.
     ARCTIC_EXIT_ALLOW_HOST: "10.71.3.1/32,fd71:3::1/128",
     ARCTIC_EXIT_ALLOW: `${MAPPED},${LAN},${CLOUD},${LAPTOP}/32,fd71:3::/64`,
