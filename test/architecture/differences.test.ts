@@ -6,7 +6,7 @@ import { FAILURES, type Failure, type FailureName } from "../system/failures/mat
 import { verdictOf } from "../system/failures/verdict.ts";
 
 test("the manual lists exactly the differences that the failure matrix accepts", () => {
-  const page = readFileSync(new URL("../../docs/tasks/firewalls.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/reference/routing.md", import.meta.url), "utf8");
   const table = page.split("\n\n").find((block) => block.startsWith("| when something fails")) ?? "";
   const rows = table.split("\n").slice(2);
   expect(rows.map((row) => row.split("|")[1]?.trim())).toEqual(KNOWN_DIFFERENCES.map(({ text }) => text));

@@ -24,7 +24,7 @@ function leadsSomewhere(from: string, link: string): boolean {
 
 test("every link between pages leads to a file and a heading", () => {
   const broken = filesOf("*.md").flatMap((page) =>
-    [...proseOf(page).matchAll(/\]\((?!\w+:)([^)\s]+)\)/g)]
+    [...proseOf(page).matchAll(/(?:\]\(|<img src=")(?!\w+:)([^)"\s]+)[)"]/g)]
       .filter(([, link = ""]) => !leadsSomewhere(page, link))
       .map(([, link]) => `${page}: ${link}`),
   );

@@ -40,7 +40,7 @@ const play = (...connections: Connection[]): Snapshot[] => [{ has_settled: true,
 const faultOf = (routers: Connection, arctic: Connection) => judge(play(routers), play(arctic)).fault?.text;
 
 test("the manual lists exactly the differences that the comparison of sockets accepts", () => {
-  const page = readFileSync(new URL("../../docs/tasks/firewalls.md", import.meta.url), "utf8");
+  const page = readFileSync(new URL("../../docs/reference/routing.md", import.meta.url), "utf8");
   const table = page.split("\n\n").find((block) => block.startsWith("| when a connection opens or ends")) ?? "";
   const rows = table.split("\n").slice(2);
   expect(rows.map((row) => row.split("|")[1]?.trim())).toEqual(KNOWN_DIFFERENCES.map(({ text }) => text));

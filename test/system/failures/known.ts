@@ -1,5 +1,5 @@
 /**
- * The known differences that the matrix finds. The table "when something fails" in docs/tasks/firewalls.md has exactly these
+ * The known differences that the matrix finds. The table "when something fails" in docs/reference/routing.md has exactly these
  * rows. A run of the whole matrix fails if it finds any other difference, or does not find one of these.
  */
 import { type Cell, SLOW_KEEPALIVE } from "./judge.ts";

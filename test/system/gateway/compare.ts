@@ -268,7 +268,7 @@ function probesOf({ routes, layout, mode, entry }: Scenario): Partial<Record<Pla
       ...["cut-download", "paused-download"].map((kind) => `${kind} ${SERVER[4]}`),
       ...["close", "reset"].map((end) => `upload ${SERVER[4]} ${end}`),
       ...["http", "dns", "ftp"].map((client) => `${client} ${SERVER[4]}`),
-      // docs/tasks/firewalls.md lists these two differences at a hub.
+      // docs/reference/routing.md lists these two differences at a hub.
       ...(layout === "hub" ? [] : [`tftp ${SERVER[4]}`]),
       ...(layout === "hub" && !takesAnySource ? [] : [`gre ${SERVER[4]}`, `esp ${SERVER[4]}`]),
       "tcp 10.71.1.1 9000",

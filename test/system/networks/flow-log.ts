@@ -1,6 +1,6 @@
 /**
  * Compares the gateways' flow logs with what the probes saw. The probes are sent anew while the gateways work, so no
- * documented gap of the log (docs/tasks/monitoring.md) can excuse a missing flow.
+ * documented gap of the log (docs/reference/measurements.md) can excuse a missing flow.
  */
 import type { FlowsView, MergedFlow } from "@arctic/agent/client/portable";
 import type { Cluster } from "./cluster.ts";

@@ -85,7 +85,7 @@ const isAnswerAllowed = (state: State, { name, from, to: target }: Probe): boole
 
 function outcomeText(now: Situation, { to, kind }: Probe, { at, source = "", isAnswered }: Outcome = {}): string {
   if (at === undefined) return "nothing arrives";
-  // Which address a gateway's own servers see depends on the path, and docs/tasks/firewalls.md lists a difference for TCP.
+  // Which address a gateway's own servers see depends on the path, and docs/reference/routing.md lists a difference for TCP.
   const from = to.type === "gateway" || to.type === "public-address" ? "" : ` from ${ownerOf(now, source)}`;
   const isAnswerable = kind !== "phone" && kind !== "esp" && kind !== "stray";
   return `${at} gets it${from}${isAnswerable && isAnswered !== true ? " but its answer is lost" : ""}`;

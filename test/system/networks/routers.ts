@@ -314,7 +314,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
         .map(accept),
       "drop",
     ]),
-    // The host's own source NAT skips traffic to other sites and to devices, as docs/tasks/firewalls.md says.
+    // The host's own source NAT skips traffic to other sites and to devices, as docs/reference/routing.md says.
     chain("entry_nat", "nat hook postrouting priority srcnat - 10", [
       ...mappedLans.map(
         ({ real, mapped }) =>

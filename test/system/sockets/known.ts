@@ -1,4 +1,4 @@
-/** The accepted differences. The table "when a connection opens or ends" in docs/tasks/firewalls.md has exactly these rows. */
+/** The accepted differences. The table "when a connection opens or ends" in docs/reference/routing.md has exactly these rows. */
 import type { Connection, EndObservation } from "./observations.ts";
 
 export interface KnownDifference {

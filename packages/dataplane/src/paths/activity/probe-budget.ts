@@ -4,7 +4,7 @@ import { MovingRate } from "./moving-rate.ts";
 /**
  * Keeps the cost of the probes to one peer proportional to the users' traffic with that peer. Each purpose has its own
  * share, so that no purpose starves another. A path without traffic earns nothing, and gets only the probes that
- * docs/tasks/metered.md lists for an idle path. Pure.
+ * docs/reference/dataplane.md lists for an idle path. Pure.
  */
 
 /** A probe of the loss and its answer on the wire. */
