@@ -7,6 +7,7 @@ import { readFileSync } from "node:fs";
 import { base64urlFromBytes } from "@arctic/core";
 import { defineKind, openNode } from "@arctic/host";
 import { clientOf, startTestAgent } from "@arctic/testkit/agents/agents.ts";
+import { freePort } from "@arctic/testkit/cli/agents.ts";
 import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
@@ -155,6 +156,32 @@ it("an agent opens the state of 0.6, with its names, expiring rule, people and s
   }).toMatchObject(expected);
 });
 
+it("an agent opens the state of 0.7, with its suspension, rules for a gateway and imported server", async () => {
+  const { at, json } = open("cluster-0.7");
+  const { now, operator, secrets, ...expected } = json("expected.json");
+  travelTo(now);
+  const dataplane = startScriptedDataplane(at("dataplane.sock"), reportWith(["10.1.0.1/24"]));
+  dataplane.devicePort = 51_830;
+  dataplane.deviceReport = { can_share: true, can_import: true };
+  onTestFinished(() => dataplane.close());
+  const agent = await startTestAgent(at("roots.json"), {
+    stateDir: at("state"),
+    dataplaneSocket: at("dataplane.sock"),
+    signInPort: 0,
+    signInHost: "127.0.0.1",
+  });
+  onTestFinished(agent.remove);
+  await expect.poll(() => dataplane).toMatchObject(secrets);
+  const client = clientOf(agent, operator);
+  expect({
+    servers: await client.allServers(),
+    rules: await client.allRules(),
+    devices: await client.allDevices(),
+    delegation: (await client.getSignIn()).delegation,
+    emptyGroups: (await client.getAccess()).empty_groups,
+  }).toMatchObject(expected);
+});
+
 it("the CLI reads a shared ticket of version 1", () => {
   const { at, json } = open("shared-ticket-1");
   const ticket = sharedTicketFrom(readFileSync(at("ticket.txt"), "utf8"));
@@ -189,6 +216,19 @@ it("a node opens the store of a fleet of 0.6, honours its invite, and keeps a fo
   await expect.poll(() => forgotten.things.put("back", 3).then(String, String)).toContain("was removed");
 });
 
+it("a node opens the store of a fleet of 0.7, and gives its shared values to a holder of the changed secret", async () => {
+  const { at, json } = open("fleet-0.7");
+  const { now, secret } = json("expected.json");
+  travelTo(now);
+  const options = { kinds: {}, shared: { flags: z.boolean() }, secret };
+  const port = await freePort();
+  const seed = await openNode({ ...options, store: at("seed.db"), listen: { host: "127.0.0.1", port } });
+  onTestFinished(() => seed.close());
+  const newcomer = await openNode({ ...options, seeds: [`127.0.0.1:${port}`] });
+  onTestFinished(() => newcomer.close());
+  await expect.poll(() => newcomer.flags.get("checkout")).toBe(false);
+});
+
 it("an agent reads the notifications of version 1", () => {
   const { at, json } = open("notifications-1");
   expect(new StateFile(at("notifications.json"), silentLog).read()).toMatchObject(json("expected.json"));
@@ -218,7 +258,7 @@ it.each([1, 2])("a team opens a store of version %i", async (version) => {
   ).toEqual(members);
 });
 
-it.each(["plan-1", "dataplane-0.5", "dataplane-0.6"])(
+it.each(["plan-1", "dataplane-0.5", "dataplane-0.6", "dataplane-0.7"])(
   "the data plane reads the plan of version 1 in %s",
   async (name) => {
     const { at, json } = open(name);
