@@ -28,13 +28,14 @@ export class Hosts {
     const dead = this.#random.pick(cluster.sites.filter((other) => other !== site)) as Site;
     const oldId = dead.peerId;
     // A successor has no ticket, and waits for the members that used to dial the dead host.
-    const isSuccession = cluster.running.includes(dead) && this.#random.pick([true, false]);
+    // It relays requests to whichever member answers, so their clocks must agree.
+    const haveSameTime = cluster.running.every((other) => other === dead || other.skewMs === site.skewMs);
+    const isSuccession = cluster.running.includes(dead) && this.#random.pick([true, false]) && haveSameTime;
     if (isSuccession) await site.client.dialMember({ address: dead.address });
     await cluster.stop([dead]);
     rmSync(dead.stateDir, { recursive: true });
     this.#steps.forget(dead);
-    const isDown = async () => (await site.client.getPeer(oldId)).is_down === true;
-    if (!(await cluster.waitUntil(isDown))) throw new Error(`${site.name} does not notice that ${dead.name} is down`);
+    await this.#waitUntilDown(site, oldId);
     // The command relays a request to the new host, and its token is valid for only a minute.
     dead.skewMs = site.skewMs;
     await dead.start();
@@ -49,6 +50,11 @@ export class Hosts {
     await this.#steps.judge.checkSites();
   }
 
+  async #waitUntilDown(site: Site, id: Site["peerId"]): Promise<void> {
+    const isDown = async () => (await site.client.getPeer(id)).is_down === true;
+    if (!(await this.#cluster.waitUntil(isDown))) throw new Error(`${site.name} does not notice that ${id} is down`);
+  }
+
   async #joinByTicket(site: Site, oldId: Site["peerId"], heir: Site): Promise<void> {
     const cluster = this.#cluster;
     const { ticket } = await this.#run(site, "peers invite");
@@ -56,6 +62,8 @@ export class Hosts {
     requireSuccess(await cluster.run(CARETAKER, heir, join, `https://${heir.address}`));
     await cluster.waitUntilAnnounced(site, heir);
     await cluster.converge();
+    // A late report from just before the host died can refute the first suspicion. The command says to wait then.
+    await this.#waitUntilDown(site, oldId);
     await this.#moveSubjects(site, oldId, heir);
   }
 

@@ -118,6 +118,14 @@ test("a new host gets the dead one's name, networks and services, and a second r
   expect((await alice.json(...words("peers replace b --with b --yes"))).done).toEqual([]);
 });
 
+test("a rollback of the replacement leaves the new host its name", async () => {
+  const { id } = await alice.json("peers", "get", "b");
+  await expect.poll(() => alice.ok("history")).toContain("spare → b");
+  expect((await alice.arctic("rollback", "--yes")).stdout).toContain("Nothing to do.");
+  expect((await alice.json("peers", "get", id)).name).toBe("b");
+  expect(await routesOf("out")).toEqual(["10.1.0.0/24"]);
+});
+
 test("--no-proxy stays through updates, exports and rollbacks, and commands say what keeps a rule from working", async () => {
   const proxyOf = async () => (await alice.json("access", "list")).rules[0].proxy;
   await alice.ok(...words("networks add 10.7.0.0/24 --peer a --name one"));

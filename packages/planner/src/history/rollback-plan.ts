@@ -38,7 +38,10 @@ export function rollbackPlan(
     const { type, subject_id: id, name, before, was_unproxied } = own[0] as Change;
     const present = presentByKey.get(key);
     if (type === "peer" && present !== undefined && before !== undefined) {
-      want(type, id, withChangesUndone(present.settings, own));
+      // A replacement is never undone, so the new host keeps the name and the settings that it has inherited.
+      const isHeir = peers.some((peer) => isEnded(peer) && successor(peer.id) === id);
+      const undone = own.filter((change) => !(isHeir && isRenameTo(present.settings.name, change)));
+      want(type, id, withChangesUndone(present.settings, undone));
     } else if (!isUndoable(type, state)) {
       const lasting = own.filter(({ action }) => type !== "peer" || action !== "changed");
       notes.push(...lasting.map(({ summary }) => `not undone: ${summary}`));
@@ -73,6 +76,10 @@ export function rollbackPlan(
   const paired = withRecreatedPaired(steps.filter((step) => !isStandIn(step)));
   const allowed = withoutRevokedKeys(paired, changes, state, keys);
   return { steps: inOrder(allowed.steps), notes: [...notes, ...allowed.notes], warnings: allowed.warnings };
+}
+
+function isRenameTo(name: unknown, { before, after }: Change): boolean {
+  return before?.name !== name && after?.name === name;
 }
 
 function isUndoable(type: string, { isComplete = false }: State): boolean {
