@@ -77,6 +77,8 @@ test("a host at the lost address learns nothing without a valid claim", async ()
   const admin = await json("credentials create --name admin --role admin");
   await json(`credentials delete ${former.client_id} --yes`);
   const { cluster_id } = await json("cluster status");
+  // A member searches only for peers that it has dialled, as a branch behind NAT has. On loopback, either end may dial.
+  for (const name of ["lyon", "oslo"]) await json(`peers dial ${agents.get("hq")?.address} ${on(name)}`);
   await Promise.all(["hq", "oslo"].map((name) => agents.get(name)?.stop()));
   await start("new", portOf("hq"));
 
