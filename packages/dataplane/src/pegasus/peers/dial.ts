@@ -54,6 +54,24 @@ export function dialPeer(
   return network.clock.after(0, () => done({ error: "the peer has no known address" }));
 }
 
+/**
+ * Dials the source of a reverse link once, and calls `onAnswer` if the peer itself listens there. A later refusal at
+ * that address then comes from the peer's host, and not from a NAT or a firewall.
+ */
+export function confirmAddress(
+  peer: PegasusPeer,
+  source: string | undefined,
+  network: Network,
+  onAnswer: (address: string) => void,
+): void {
+  if (source === undefined || !peer.addresses.includes(source)) return;
+  network.connect({ host: source, port: peer.port, kind: "link", fingerprint: peer.tlsFingerprint }, (result) => {
+    if (isDialError(result)) return;
+    result.close();
+    onAnswer(source);
+  });
+}
+
 function sourcesFor(destination: string, uplinks: readonly PegasusUplink[]): { readonly localAddress?: string }[] {
   return uplinks.flatMap(({ addresses }) => {
     const localAddress = sourceAmong(addresses, destination);

@@ -6,7 +6,7 @@ import type { Mux } from "../flows/mux.ts";
 import { Session } from "../flows/session.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { ProtocolError } from "../frames/frame.ts";
-import { dialPeer, ROUTED } from "./dial.ts";
+import { confirmAddress, dialPeer, ROUTED } from "./dial.ts";
 import {
   assignUplinks,
   betterLinkDelayMs,
@@ -319,6 +319,10 @@ export class PeerLinks {
       const receive = session.join(at, link, reply.received);
       this.#slots[at] = { state: "up", link, socket, isOutdated: false };
       this.#address = socket.address ?? this.#address;
+      if (!this.#hasJoined && this.#address === undefined)
+        confirmAddress(this.#peer, link.remoteAddress, this.#options.network, (address) => {
+          this.#address ??= address;
+        });
       for (const twin of twinsOf(at, this.#slots, this.#uplinkBySlot))
         this.#closeSlot(twin, "its uplink has another link");
       this.#joined();

@@ -96,3 +96,16 @@ test("new connections wait during an outage, until the peer's host refuses or th
   line.dead = [0, 1];
   expect(after(MINUTE)).toBe("wait");
 });
+
+test.each([
+  ["the peer's host", { dialDelayMs: 3000 }, false],
+  ["a NAT or a firewall", { hidden: 1 }, true],
+])("if the peer has dialled all links, a refusal by %s is recognised", (_, options, mayReturnSoon) => {
+  const line: Line = { roundTripMs: 40, mbit: 100, dead: [] };
+  const { time, entry, exit, refusing } = simulate([line], options);
+  expect([exit.stateOf("entry"), exit.isDialledBy("entry")]).toEqual(["complete", false]);
+  line.dead = [0, 1];
+  refusing.add(FAR_ADDRESS);
+  time.run(MINUTE);
+  expect(entry.linksTo("exit")?.mayReturnSoon).toBe(mayReturnSoon);
+});

@@ -76,6 +76,8 @@ export interface Options {
   readonly owner?: number;
   /** The host that accepts no incoming connections, as if it were behind NAT. */
   readonly hidden?: number;
+  /** How long the entry takes to start each dial, so that the exit's reverse links can arrive first. */
+  readonly dialDelayMs?: number;
   /** The entry's other peers, which do not answer. */
   readonly otherPeers?: number;
   readonly isMetered?: boolean;
@@ -136,13 +138,16 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
         fail();
       });
       const roundTrip = (next: () => void) => near.send(() => far.send(() => near.isOpen() && next()));
-      roundTrip(() =>
-        roundTrip(() => {
-          stopTimer();
-          near.send(() => far.isOpen() && (host === 0 ? exit.accept(far.connection) : entry.offer(far.connection)));
-          done(near.connection);
-        }),
-      );
+      const begin = () =>
+        roundTrip(() =>
+          roundTrip(() => {
+            stopTimer();
+            near.send(() => far.isOpen() && (host === 0 ? exit.accept(far.connection) : entry.offer(far.connection)));
+            done(near.connection);
+          }),
+        );
+      if (host === 0 && options.dialDelayMs) time.after(options.dialDelayMs, begin);
+      else begin();
       return () => {
         stopTimer();
         near.close("");
