@@ -1,4 +1,4 @@
-/** A member's side of a succession: while a peer that it used to dial is gone, it asks who answers at that peer's addresses. */
+/** A member's side of a succession: while a relay or a peer that it used to dial is gone, it asks who answers at that peer's addresses. */
 import { type Client, createClient, fetchTlsFingerprint } from "@arctic/client";
 import type { HandOver } from "@arctic/client/schema";
 import type { Crypto, JsonObject, License, LiveRecord, PeerId, PeerView, SignedRecord } from "@arctic/core";
@@ -41,12 +41,12 @@ export function searchForSuccessors(
 }
 
 /** A revoked peer counts only while this peer has no link, because an operator may have revoked it before replacing it. */
-function missingPeers({ node }: LocalPeer): PeerView[] {
+function missingPeers(peer: LocalPeer): PeerView[] {
+  const { node } = peer;
+  const isDialable = (view: PeerView) => view.provenAddresses.length > 0 || peer.bodyOf(view.peerId)?.is_relay === true;
   const all = node.cluster.standing === "member" ? node.peers.list() : [];
   const isAlone = !all.some(({ standing, reachability }) => standing === "member" && reachability === "connected");
-  return all.filter(
-    (view) => view.provenAddresses.length > 0 && (isDown(view) || (isAlone && view.standing === "revoked")),
-  );
+  return all.filter((view) => isDialable(view) && (isDown(view) || (isAlone && view.standing === "revoked")));
 }
 
 /** Sends nothing about the cluster before it has verified a claim. Returns the successor once it is linked. */

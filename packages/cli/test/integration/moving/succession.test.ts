@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HandOver, SuccessionClaim } from "@arctic/client/schema";
 import { base64urlFromBytes, createIdentity, nobleCrypto, operatorKeyFrom } from "@arctic/core";
@@ -9,6 +10,7 @@ import { isEnded } from "@arctic/planner";
 import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
 import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
+import { databasePath } from "../../../../agent/src/storage/state/agent-files.ts";
 import { readRootKey } from "../../../src/license/root-key.ts";
 import { openLocalAgent } from "../../../src/session/local-agent.ts";
 
@@ -50,6 +52,13 @@ const namesAt = async (name: string) => {
     .sort();
 };
 
+/** Either end of a link may dial, so a member need not have dialled any peer. */
+function forgetDialledAddresses(name: string): void {
+  const database = new DatabaseSync(databasePath(at(`${name}/state`)));
+  database.exec("UPDATE book SET document = json_set(document, '$.provenAddresses', json('[]'))");
+  database.close();
+}
+
 beforeAll(() => Promise.all(["hq", "lyon", "north", "oslo"].map((name) => start(name))));
 afterAll(async () => {
   await Promise.all([...agents.values()].map((agent) => agent.stop()));
@@ -77,8 +86,6 @@ test("a host at the lost address learns nothing without a valid claim", async ()
   const admin = await json("credentials create --name admin --role admin");
   await json(`credentials delete ${former.client_id} --yes`);
   const { cluster_id } = await json("cluster status");
-  // A member searches only for peers that it has dialled, as a branch behind NAT has. On loopback, either end may dial.
-  for (const name of ["lyon", "oslo"]) await json(`peers dial ${agents.get("hq")?.address} ${on(name)}`);
   await Promise.all(["hq", "oslo"].map((name) => agents.get(name)?.stop()));
   await start("new", portOf("hq"));
 
@@ -121,6 +128,7 @@ test("the license key replaces a revoked host, the command can be repeated, and 
   await agents.get("lyon")?.stop();
   // At another port, the successor cannot dial this member.
   agents.delete("oslo");
+  forgetDialledAddresses("oslo");
   await start("oslo");
   await expect.poll(() => json(`networks get hq ${on("oslo")}`), PATIENT).toMatchObject({ peer_ids: [peer_id] });
 });
