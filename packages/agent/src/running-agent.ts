@@ -238,6 +238,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     signIn,
     recoveryHash: hashSecret(recoveryToken),
     tlsFingerprint,
+    tlsCertificate: state.tls.certificate,
     resolve,
     hostNames: () => [
       hostname().toLowerCase(),

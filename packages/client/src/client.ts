@@ -290,6 +290,7 @@ function clientOver(session: Session, extra: CallHeaders) {
     getHistory: (query: QueryOf<"getHistory"> = {}) => call("getHistory", { query }),
 
     getIdentity: () => call("getIdentity"),
+    getCertificate: () => call("getCertificate"),
     getStatus: () => call("getStatus"),
     initCluster: (body: BodyOf<"initCluster"> = {}) => call("initCluster", { body }),
     /** The peers that the agent knew before 0.2. The request does not contain the secret. */

@@ -205,6 +205,15 @@ export const clusterOperations = {
     summary: "The identity of the answering peer and its cluster",
     reply: identitySchema,
   },
+  getCertificate: {
+    ...base,
+    method: "GET",
+    path: "/v1/cluster/certificate",
+    access: "public",
+    license: "exempt",
+    summary: "The answering agent's TLS certificate as PEM, for callers that reach it only through another peer",
+    reply: z.object({ certificate: z.string() }),
+  },
   getStatus: {
     ...base,
     method: "GET",

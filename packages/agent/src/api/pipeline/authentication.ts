@@ -137,6 +137,7 @@ const ALWAYS_ANSWERED: ReadonlySet<OperationName> = new Set([
   "getLive",
   "getReady",
   "getIdentity",
+  "getCertificate",
   "redeemTicket",
   "redeemSharedTicket",
   "surveyUpgrade",

@@ -14,7 +14,7 @@ import { ownState, stateOfPeer } from "./peer-state.ts";
 
 export const clusterHandlers: Pick<
   Handlers,
-  "getIdentity" | "getStatus" | "sync" | "getJwks" | "getDiscovery" | "bootstrap" | "join"
+  "getIdentity" | "getCertificate" | "getStatus" | "sync" | "getJwks" | "getDiscovery" | "bootstrap" | "join"
 > = {
   bootstrap: ({ context, body, origin, caller, signsApprovals }) => {
     if (body.license_root !== undefined && caller?.type !== "recovery")
@@ -30,6 +30,7 @@ export const clusterHandlers: Pick<
     return reply(identityOf(peer(), context));
   },
   getIdentity: ({ peer, context }) => reply(identityOf(peer(), context)),
+  getCertificate: ({ context }) => reply({ certificate: context.tlsCertificate }),
   getStatus: ({ peer }) => reply(statusOf(peer())),
   sync: ({ peer }) => {
     throwIfRejected(peer().feed({ type: "sync" }));

@@ -50,6 +50,8 @@ export interface ApiContext {
   /** SHA-256 of the recovery token. */
   readonly recoveryHash: Uint8Array;
   readonly tlsFingerprint: string;
+  /** PEM. */
+  readonly tlsCertificate: string;
   /** Resolves a host to the addresses that this peer may dial. Throws an Error with a human-readable message. */
   readonly resolve: (host: string) => Promise<readonly string[]>;
   /** The host names that plain HTTP accepts besides IP addresses and localhost. */

@@ -26,6 +26,7 @@ describe("the access table", () => {
       "getJwks",
       "bootstrap",
       "getIdentity",
+      "getCertificate",
       "surveyUpgrade",
       "upgradeCluster",
       "redeemTicket",

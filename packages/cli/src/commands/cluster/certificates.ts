@@ -1,5 +1,6 @@
+import { createHash, X509Certificate } from "node:crypto";
 import { ConnectionError, fetchCertificate, type Peer } from "@arctic/client";
-import { isAgent } from "@arctic/planner";
+import { askMembers } from "../../diagnosis/ask-members.ts";
 import { EXIT } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { timeoutMsOf } from "../../session/session.ts";
@@ -16,9 +17,14 @@ export default class ClusterCertificates extends ClusterCommand {
     const { flags } = await this.parse(ClusterCertificates);
     const { client, config } = await this.connect(flags);
     const timeoutMs = Math.min(timeoutMsOf(flags, config), 5_000);
-    const members = (await client.allPeers()).filter(isAgent);
+    const replies = await askMembers(client, await client.allPeers(), async (member, { is_down }) =>
+      is_down ? undefined : (await member.getCertificate()).certificate,
+    );
     const found = await Promise.all(
-      members.map(async ({ name, ...peer }) => ({ name, certificate: await certificateOf(peer, timeoutMs) })),
+      replies.map(async ({ peer, ...reply }) => {
+        const relayed = reply.type === "answer" ? verified(reply.value ?? "", peer) : undefined;
+        return { name: peer.name, certificate: relayed ?? (await certificateOf(peer, timeoutMs)) };
+      }),
     );
     this.print(flags, { certificates: found }, () =>
       found
@@ -27,10 +33,19 @@ export default class ClusterCertificates extends ClusterCommand {
     );
     const missing = found.filter(({ certificate }) => certificate === undefined).map(({ name }) => name);
     if (missing.length === 0) return;
-    say(
-      `No agent with the right certificate answered for ${missing.join(", ")}. If this host cannot dial them, run the command where the certificates are needed.`,
-    );
+    say(`No agent with the right certificate answered for ${missing.join(", ")}. See arctic health.`);
     process.exitCode = EXIT.partial;
+  }
+}
+
+/** Encodes the certificate anew, so that a peer cannot append a second one to the CA file. */
+function verified(pem: string, peer: Peer): string | undefined {
+  try {
+    const certificate = new X509Certificate(pem);
+    const fingerprint = createHash("sha256").update(certificate.raw).digest("hex");
+    return fingerprint === peer.tls_fingerprint ? certificate.toString() : undefined;
+  } catch {
+    return undefined;
   }
 }
 
@@ -38,7 +53,7 @@ export default class ClusterCertificates extends ClusterCommand {
  * Fetches the certificate that the peer's record names, as PEM. Returns `undefined` if none of the peer's addresses
  * presents it.
  */
-async function certificateOf(peer: Omit<Peer, "name">, timeoutMs: number): Promise<string | undefined> {
+async function certificateOf(peer: Peer, timeoutMs: number): Promise<string | undefined> {
   for (const address of new Set([peer.address, ...peer.addresses])) {
     if (address === undefined) continue;
     try {
