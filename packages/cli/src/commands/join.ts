@@ -154,8 +154,11 @@ function joinedText({ peers, peer_id, totals }: ClusterStatus, isRepeated: boole
   const self = peers.find((peer) => peer.peer_id === peer_id);
   const others = peers.filter((peer) => !peer.is_local && !isEnded(peer));
   const [first] = others;
-  const disconnected = others.filter(({ state }) => state !== "connected").map(({ name }) => name);
-  const connected = disconnected.length === 0 ? "all connected" : `not connected to ${disconnected.join(", ")}`;
+  const unlinked = others.filter(({ state }) => state !== "connected");
+  // Two branches behind NAT never have a link, and exchange their records through the members that reach them.
+  const missing = unlinked.filter(({ reached_by = 0 }) => reached_by === 0).map(({ name }) => name);
+  const indirect = unlinked.length === 0 ? "" : `, ${unlinked.length} through other members`;
+  const connected = missing.length === 0 ? `all connected${indirect}` : `not connected to ${missing.join(", ")}`;
   const verb = isRepeated ? "is a member of" : "joined";
   return `${self?.name} ${verb} ${first?.name}'s cluster: ${countText(totals.members, "peer")}, ${connected}.`;
 }
