@@ -170,6 +170,20 @@ describeInBrowser("the dashboard of a company", () => {
     expect(bodies.join()).not.toContain(sharedSecretOf(ticket.secret));
   });
 
+  it("lets a public relay issue the ticket of a peer that has no public address", async () => {
+    const { agent, made } = office.cluster.at(1);
+    await client.updatePeer(made.peer_id, { is_relay: true, addresses: ["hq.invalid:8080", agent.address()] });
+    await open("#/peers/invite", "Invite a host");
+    await page.getByText("must be able to reach peer-1").waitFor();
+    await page.getByLabel("Addresses").fill("192.168.9.0/24");
+    await page.getByLabel("Name of the site").fill("lyon");
+    await press("Create a ticket");
+    await page.locator("pre.ticket").waitFor();
+    const issued = async () => (await client.listTickets()).tickets.filter(({ uses }) => uses === undefined);
+    await expect.poll(issued).toMatchObject([{ issued_by: made.peer_id }]);
+    for (const { id } of await issued()) await client.deleteTicket(id);
+  });
+
   it("renames a device with its rules", async () => {
     const { public_key, address } = await client.getDevice("router");
     await client.putRule("router-in", { from: ["router"], to: ["hq"] });

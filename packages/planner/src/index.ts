@@ -57,6 +57,7 @@ export {
 export { dnsNameOf, selectorShortener } from "./names/selectors.ts";
 export { accessMatrixOf } from "./overview/matrix.ts";
 export { networkState, overviewOf, pathText, siteState } from "./overview/overview.ts";
+export { onlyBareAddress, publicStandIn } from "./overview/public-peers.ts";
 export { hostIn } from "./overview/reach.ts";
 export { stepsOfChanges } from "./plan/change-steps.ts";
 export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";

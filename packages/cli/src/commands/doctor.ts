@@ -1,12 +1,11 @@
 import type { Device } from "@arctic/client";
 import { capabilitiesOfPeer } from "@arctic/client/portable";
-import { type ClusterProblem, problemsOf } from "@arctic/planner";
+import { type ClusterProblem, onlyBareAddress, problemsOf } from "@arctic/planner";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { NEW_FILE_ADVICE, namesText } from "../session/file-watch.ts";
-import { onlyBareAddress } from "../session/public-peers.ts";
 import type { Color, Paint } from "../view/color.ts";
 import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";

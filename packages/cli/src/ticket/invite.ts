@@ -1,9 +1,19 @@
 import type { Client, Redeemed } from "@arctic/client";
 import { type IssuedTicket, prepareTicket } from "@arctic/client/portable";
+import { publicStandIn } from "@arctic/planner";
 import { explainNoSharedTickets } from "../compat/old-agents.ts";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
+import type { SessionFlags } from "../session/session.ts";
 import { shellWord } from "../view/format.ts";
+
+/** Returns the client with which to create a ticket, whose holder must dial the issuer. Flags can choose the issuer. */
+export async function ticketIssuer(client: Client, { url, peer }: SessionFlags): Promise<Client> {
+  // A credential may invite without the right to list the peers.
+  const peers = (url ?? peer) === undefined ? await client.allPeers().catch(() => []) : [];
+  const issuer = publicStandIn(peers);
+  return issuer === undefined ? client : client.viaPeer(issuer.id);
+}
 
 /**
  * Creates a ticket that lets one new host join. `known` is the cluster in the configuration, which the agent's reply

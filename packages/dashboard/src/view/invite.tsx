@@ -1,4 +1,5 @@
 import { type IssuedTicket, prepareTicket } from "@arctic/client/portable";
+import { publicStandIn } from "@arctic/planner";
 import { useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
@@ -14,12 +15,13 @@ export function Invite({ state }: { readonly state: State }) {
   const [cidr, setCidr] = useState("");
   const [site, setSite] = useState("");
   const hasLan = cidr !== "";
+  const standIn = publicStandIn(state.peers);
+  const issuer = standIn ?? state.peers.find(({ is_local }) => is_local);
   const create = (event: Event): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
-    run(() => invited((name) => String(form.get(name) ?? "").trim()));
+    run(() => invited((name) => String(form.get(name) ?? "").trim(), standIn?.id));
   };
-  const own = state.peers.find(({ is_local }) => is_local);
   return (
     <>
       <div class="page-head">
@@ -28,8 +30,8 @@ export function Invite({ state }: { readonly state: State }) {
       {result === undefined ? (
         <form onSubmit={create}>
           <p>
-            A ticket admits one host, within an hour. That host must be able to reach {own?.name} at one of these
-            addresses: {own?.addresses.join(", ")}.
+            A ticket admits one host, within an hour. That host must be able to reach {issuer?.name} at one of these
+            addresses: {issuer?.addresses.join(", ")}.
           </p>
           <Card title="The host">
             <Field label="Name of the site" hint="Empty for the host's own name">
@@ -92,9 +94,9 @@ export function Invite({ state }: { readonly state: State }) {
  * Creates the ticket and its network. If the network is refused, the ticket is never shown. An unused ticket adds
  * nothing to the cluster.
  */
-async function invited(typed: (field: string) => string): Promise<IssuedTicket> {
+async function invited(typed: (field: string) => string, peer: string | undefined): Promise<IssuedTicket> {
   const { body, issue } = prepareTicket(Date.now());
-  const issued = issue(await request("POST", "/v1/tickets", { body }));
+  const issued = issue(await request("POST", "/v1/tickets", { body, peer }));
   if (typed("cidr") !== "")
     await request("PUT", `/v1/networks/${encodeURIComponent(typed("name"))}`, {
       body: {
@@ -105,6 +107,7 @@ async function invited(typed: (field: string) => string): Promise<IssuedTicket> 
         groups: typed("groups").match(/[^,\s]+/g) ?? [],
       },
       headers: { "if-none-match": "*" },
+      peer,
     });
   return issued;
 }

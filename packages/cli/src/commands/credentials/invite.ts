@@ -2,7 +2,7 @@ import * as Flags from "@oclif/core/flags";
 import { scopeFlags, scopesFrom } from "../../flags/scopes-flag.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfClientNamed } from "../../session/pick.ts";
-import { ticketIssuer } from "../../session/public-peers.ts";
+import { ticketIssuer } from "../../ticket/invite.ts";
 
 export default class CredentialsInvite extends ClusterCommand {
   static override summary = "Create a ticket with which another operator or machine can log in.";

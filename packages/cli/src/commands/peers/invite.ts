@@ -8,8 +8,7 @@ import { FUTURE_PEER } from "../../access/preview.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { askText } from "../../host/prompt.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
-import { ticketIssuer } from "../../session/public-peers.ts";
-import { invite, inviteSeveral, joinInstructions } from "../../ticket/invite.ts";
+import { invite, inviteSeveral, joinInstructions, ticketIssuer } from "../../ticket/invite.ts";
 import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
 

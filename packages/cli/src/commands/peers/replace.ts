@@ -17,11 +17,10 @@ import type { GlobalFlags } from "../../oclif/base-command.ts";
 import { openLocalAgent, RESET_COMMAND } from "../../session/local-agent.ts";
 import { warnOfLostFiles } from "../../session/losses.ts";
 import { isEnded, pickPeer, withName } from "../../session/pick.ts";
-import { ticketIssuer } from "../../session/public-peers.ts";
 import type { Session } from "../../session/session.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { handOverPeople } from "../../sign-in/hand-over.ts";
-import { invite, joinInstructions } from "../../ticket/invite.ts";
+import { invite, joinInstructions, ticketIssuer } from "../../ticket/invite.ts";
 import type { Succession } from "../../ticket/succession.ts";
 import {
   awaitMember,

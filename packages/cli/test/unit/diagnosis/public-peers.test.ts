@@ -1,6 +1,6 @@
+import { onlyBareAddress, publicStandIn } from "@arctic/planner";
 import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
-import { onlyBareAddress, publicStandIn } from "../../../src/session/public-peers.ts";
 
 const hq = samplePeer("alpha", {
   addresses: ["203.0.113.1:8080", "10.1.0.1:8080"],
