@@ -21,14 +21,11 @@ const SIMULATED_LINES = "packages/dataplane/test/unit/pegasus/lines/*.test.ts";
 const MANY_NODES = "packages/host/test/integration/presence.test.ts";
 const SYSTEM_TESTS = ["test/system/**/*.test.ts", "packages/*/test/system/**/*.test.ts"];
 
-/**
- * The CLI's tests that start from a cluster of several hosts. Two files need several reachable hosts: the load balancer
- * dials all members, and the test of failovers revokes the first.
- */
+/** The CLI's tests that start from a cluster of several hosts. */
 const CLI_ON_CLUSTERS = [
   "packages/cli/test/integration/{names,diagnosis}/*.test.ts",
   "packages/cli/test/integration/moving/{gateway-rules,import}.test.ts",
-  "packages/cli/test/integration/operator/{change-sets,costs,export,help-desk,removal,rights,views}.test.ts",
+  "packages/cli/test/integration/operator/{change-sets,costs,failover,help-desk,removal,views}.test.ts",
 ];
 
 /** Each project is named for the question that its tests answer. */
@@ -60,7 +57,11 @@ export const PROJECTS: readonly Project[] = [
     name: "nat-headquarters",
     workload: "waiting",
     layout: "headquarters",
-    include: [...CLI_ON_CLUSTERS, "packages/cli/test/integration/operator/{merge,plans}.test.ts"],
+    include: [
+      ...CLI_ON_CLUSTERS,
+      "packages/cli/test/integration/{cluster,credentials,join,second-day,shared-tickets,stolen-secret}.test.ts",
+      "packages/cli/test/integration/operator/{export,load-balancer,merge,plans,rights}.test.ts",
+    ],
   },
   {
     name: "nat-branch",

@@ -33,7 +33,7 @@ async function setUpWireguard(sites: Sites): Promise<void> {
       peer(b, "10.8.1.2/32, 192.168.2.0/24"),
       "Endpoint = 203.0.113.2:51820\n",
     ],
-    "site-b": [own(b, "10.8.1.2/32"), peer(a, "10.8.0.0/24, 192.168.1.0/24"), toServer],
+    "site-b": [own(b, "10.8.1.2/32"), peer(a, "10.8.0.0/24, 192.168.1.0/24"), toServer, "PersistentKeepalive = 25\n"],
     laptop: [own(laptop, "10.8.0.2/32"), peer(a, "192.168.0.0/16"), preshared, toServer],
   };
   for (const [machine, parts] of Object.entries(files))
@@ -77,12 +77,16 @@ async function arcticCarriesSites(): Promise<void> {
 }
 
 describeUnlessMissing(await missingForWorld(), "the manual's page on moving from WireGuard, on fresh hosts", () => {
-  testPages([["migrate", "output"]], {
-    "set up plain WireGuard": setUpWireguard,
-    "Arctic carries the sites": arcticCarriesSites,
-    "the laptop reaches both sites": laptopReachesSites,
-    [AFTER_EACH_COMMAND]: () => eventually(hosts, "client", `${LOGIN} && curl -sm 3 http://192.168.2.10/`),
-  });
+  testPages(
+    [["migrate", "output"]],
+    {
+      "set up plain WireGuard": setUpWireguard,
+      "Arctic carries the sites": arcticCarriesSites,
+      "the laptop reaches both sites": laptopReachesSites,
+      [AFTER_EACH_COMMAND]: () => eventually(hosts, "client", `${LOGIN} && curl -sm 3 http://192.168.2.10/`),
+    },
+    "nat",
+  );
 
   test("the old route carries the sites again", async () => {
     expect(await must(hosts, "site-a", "ip route get 192.168.2.10")).toContain("dev wg0");

@@ -17,6 +17,8 @@ import { StaffBrowser } from "./support/staff-browser.ts";
 const PAGE = "https://vpn.example.com:8443";
 const PROXIED_PAGE = "https://b.example.com/vpn";
 const HOSTS = "203.0.113.254 login.example.com\n203.0.113.1 vpn.example.com\n203.0.113.2 b.example.com";
+const FORWARD_PAGE =
+  "table ip nat { chain in { type nat hook prerouting priority dstnat; iifname wan0 tcp dport 443 dnat to 192.168.178.2; }; }";
 const HAS_ACCESS = "Your access renews automatically.";
 
 /** What the laptop tries. The page's rules give each to another group. */
@@ -137,6 +139,8 @@ const ACTIONS: Actions = {
       printf 'ARCTIC_SIGN_IN_BEHIND_PROXY=on\\nARCTIC_SIGN_IN_HOST=127.0.0.1\\n' >>/etc/default/arctic-agent
       systemctl restart arctic-agent`;
     await must(sites, "site-b", script);
+    await must(sites, "site-b", `echo ${CLIENT.secret} >secret.txt`);
+    await must(sites, "site-b-nat", `nft '${FORWARD_PAGE}'`);
     const status = async (): Promise<string> => (await sites.run("site-a", "arctic status --peer site-b")).output;
     await expect.poll(status).toContain("as seen from site-b");
   },
@@ -209,6 +213,7 @@ describeUnlessMissing((await missingForWorld()) ?? missingPrograms(), "the manua
       ["sign-in", "output"],
     ],
     ACTIONS,
+    "nat",
   );
   afterAll(() => browser?.close());
 });

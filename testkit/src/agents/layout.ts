@@ -8,3 +8,6 @@ export const worksAtBranch = (): boolean => process.env.ARCTIC_TEST_LAYOUT === "
 
 /** All branches announce this address, at which nothing listens. */
 export const PRIVATE_ADDRESS = "127.0.0.9:9";
+
+/** Returns the address that a host announces instead of its real one. */
+export const advertisedBy = (index: number): string | undefined => (isBehindNat(index) ? PRIVATE_ADDRESS : undefined);

@@ -4,7 +4,10 @@ import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createClient, fetchTlsFingerprint } from "@arctic/agent/client";
+import { until } from "../agents/agents.ts";
+import { isBehindNat, PRIVATE_ADDRESS } from "../agents/layout.ts";
 import { baseEnvironment, programArguments } from "../base/programs.ts";
+import type { Person } from "./arctic.ts";
 
 const START_LIMIT_MS = 30_000;
 const STOP_LIMIT_MS = 5_000;
@@ -12,6 +15,8 @@ const LISTENING = "agent.listening";
 
 export interface RunningAgent {
   readonly address: string;
+  /** Restarts the agent at a port that it does not announce. */
+  moveBehindNat(): Promise<RunningAgent>;
   stop(signal?: "SIGKILL"): Promise<void>;
 }
 
@@ -26,6 +31,16 @@ export async function startAgent(
   const start = async () => startOn(given ?? (await freePort()), directory, rootsPath, advertised);
   // Retry once, because another test's agent may take the free port before this agent binds it.
   return given === undefined ? start().catch(start) : start();
+}
+
+/** Moves the layout's branches behind NAT, after a cluster has been formed by dialling them. Returns the running agents. */
+export async function applyLayout(agents: readonly RunningAgent[], json: Person["json"]): Promise<RunningAgent[]> {
+  const moved = await Promise.all(agents.map((agent, index) => (isBehindNat(index) ? agent.moveBehindNat() : agent)));
+  await until("all members are linked", async () => {
+    const { totals } = await json("cluster", "status");
+    return totals.connected === totals.members - 1;
+  });
+  return moved;
 }
 
 async function startOn(
@@ -57,7 +72,11 @@ async function startOn(
     await stopChild(child);
     throw error;
   }
-  return { address, stop: (signal) => stopChild(child, signal) };
+  const moveBehindNat = async (): Promise<RunningAgent> => {
+    await stopChild(child);
+    return startAgent(directory, rootsPath, undefined, PRIVATE_ADDRESS);
+  };
+  return { address, moveBehindNat, stop: (signal) => stopChild(child, signal) };
 }
 
 async function untilAlive(address: string, child: ChildProcess): Promise<void> {

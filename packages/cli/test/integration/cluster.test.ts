@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect } from "node:tls";
-import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { applyLayout, type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
 import { personWith, runArctic } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
@@ -81,6 +81,7 @@ describe("three real agents on loopback", () => {
   });
 
   test("a second apply changes nothing", async () => {
+    agents = await applyLayout(agents, json);
     expect(await json("compose", "apply", "-f", at("cluster.yaml"))).toMatchObject({
       changed: false,
       done: [],
@@ -130,7 +131,7 @@ describe("three real agents on loopback", () => {
   });
 
   test("apply updates a changed service and moves one to another source peer", async () => {
-    const moved = composeText()
+    const moved = readFileSync(at("cluster.yaml"), "utf8")
       .replace("target_peer: gamma", "target_peer: beta")
       .replace("source_peer: beta", "source_peer: gamma");
     writeFileSync(at("moved.yaml"), moved);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
-import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { applyLayout, type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
 import { launcher, personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
@@ -30,6 +30,7 @@ beforeAll(async () => {
   await bootstrap(1, "beta", "--accept-key", (await json("cluster", "identity")).public_key);
   await bootstrap(2, "gamma", "--config", at("gamma.yaml"));
   await ok("peers", "add", agents[1]?.address ?? "", "--name", "beta");
+  agents = [...(await applyLayout(agents.slice(0, 2), json)), ...agents.slice(2)];
 });
 afterAll(async () => {
   await Promise.all(agents.map((agent) => agent.stop()));

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Ticket, ticketText } from "@arctic/agent/client/portable";
+import { advertisedBy, isBehindNat } from "@arctic/testkit/agents/layout.ts";
 import { describeUnlessMissing, missingForUser } from "@arctic/testkit/base/needs.ts";
 import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
 import { personWith, runArctic, spawnArctic } from "@arctic/testkit/cli/arctic.ts";
@@ -24,7 +25,8 @@ const on = (name: string) => [
   "--recovery-token-file",
   at(`${name}/state/recovery.token`),
 ];
-const start = async (name: string, port?: number) => agents.set(name, await startAgent(at(name), undefined, port));
+const start = async (name: string, port?: number) =>
+  agents.set(name, await startAgent(at(name), undefined, port, advertisedBy(name === "site-a" ? 0 : 1)));
 const init = (name: string, ...more: string[]) =>
   arctic("init", ...on(name), "--name", name, "--license-key", at("license.key"), ...more);
 const joinBy = (ticket: string, name: string) => arctic("join", ticket, ...on(name), "--name", name);
@@ -221,7 +223,7 @@ test("running join again completes an interrupted one", async () => {
     await start("site-e", port);
   }
   expect((await joinBy(ticket, "site-e")).stdout).toBe(
-    "site-e is a member of site-a's cluster: 5 peers, all connected.\n",
+    `site-e is a member of site-a's cluster: 5 peers, all connected${isBehindNat(1) ? ", 3 through other members" : ""}.\n`,
   );
   expect(await members()).toBe(5);
 });

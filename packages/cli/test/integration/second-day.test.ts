@@ -1,6 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { advertisedBy } from "@arctic/testkit/agents/layout.ts";
 import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
 import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
@@ -28,7 +29,11 @@ const routesOf = async (name: string) =>
 vi.setConfig({ testTimeout: 180_000 });
 
 beforeAll(async () => {
-  await Promise.all(["a", "b", "spare"].map(async (name) => agents.set(name, await startAgent(at(name), undefined))));
+  await Promise.all(
+    ["a", "b", "spare"].map(async (name, index) =>
+      agents.set(name, await startAgent(at(name), undefined, undefined, advertisedBy(index))),
+    ),
+  );
   await alice.ok("init", ...on("a"), "--name", "a", "--license-key", at("license.key"));
   await joinAs("b");
   await alice.ok(...words("networks add 10.2.0.0/24 --peer b --name b-lan"));
@@ -45,7 +50,7 @@ test("a second operator logs in with a ticket that works once", async () => {
   expect(JSON.stringify((await alice.json("credentials", "list")).credentials)).not.toContain("bob");
   expect((await bob.arctic("join", ticket)).stderr).toContain("arctic login");
   expect(await bob.ok("login", ticket)).toContain("Logged in to a's cluster as bob.");
-  expect(readFileSync(at("bob.yaml"), "utf8")).toContain(addressOf("b"));
+  expect(readFileSync(at("bob.yaml"), "utf8")).toContain(advertisedBy(1) ?? addressOf("b"));
   expect((await person("eve").arctic("login", ticket)).stderr).toContain("it was used");
   expect((await alice.arctic(...words("credentials invite --name bob"))).stderr).toContain("is also named");
 });

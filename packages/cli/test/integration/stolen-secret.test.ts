@@ -1,7 +1,7 @@
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
+import { applyLayout, type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
 import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
@@ -25,6 +25,7 @@ beforeAll(async () => {
   const peers = agents.map(({ address }, index) => `  - {name: ${["alpha", "beta"][index]}, address: ${address}}`);
   writeFileSync(at("cluster.yaml"), `version: v1\nlicense: license.json\npeers:\n${peers.join("\n")}\n`);
   await owner.ok("compose", "apply", "-f", at("cluster.yaml"), "--save-config");
+  agents = await applyLayout(agents, owner.json);
   const [shared] = (await owner.json("credentials", "list")).credentials;
   founder = shared.client_id;
   goodUntil = new Date().toISOString();

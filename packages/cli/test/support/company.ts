@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isBehindNat, PRIVATE_ADDRESS } from "@arctic/testkit/agents/layout.ts";
+import { advertisedBy } from "@arctic/testkit/agents/layout.ts";
 import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";
 import { personWith } from "@arctic/testkit/cli/arctic.ts";
 
@@ -13,10 +13,9 @@ export async function startCompany(members: readonly string[], spares: readonly 
   const directory = mkdtempSync(join(tmpdir(), "arctic-company-"));
   const at = (name: string) => join(directory, name);
   const agents = new Map<string, RunningAgent>();
-  const advertisedBy = (name: string) => (isBehindNat(members.indexOf(name)) ? PRIVATE_ADDRESS : undefined);
   await Promise.all(
     [...members, ...spares].map(async (name) =>
-      agents.set(name, await startAgent(at(name), undefined, undefined, advertisedBy(name))),
+      agents.set(name, await startAgent(at(name), undefined, undefined, advertisedBy(members.indexOf(name)))),
     ),
   );
   const person = (name: string) => {
@@ -38,7 +37,10 @@ export async function startCompany(members: readonly string[], spares: readonly 
   const stop = async (name: string) => agents.get(name)?.stop();
   /** Starts a stopped agent again, on the same port. */
   const restart = async (name: string) =>
-    agents.set(name, await startAgent(at(name), undefined, Number(addressOf(name).split(":")[1]), advertisedBy(name)));
+    agents.set(
+      name,
+      await startAgent(at(name), undefined, Number(addressOf(name).split(":")[1]), advertisedBy(members.indexOf(name))),
+    );
   const remove = async () => {
     await Promise.all([...agents.values()].map((agent) => agent.stop()));
     rmSync(directory, { recursive: true, force: true });

@@ -37,7 +37,7 @@ export function testPages(pages: readonly Page[], actions?: Actions, layout?: La
   test.each(pages)("the commands of %s.md run as written: %s", { timeout: PAGE_LIMIT_MS }, async (name, checked) => {
     const path = new URL(`../../../../docs/tasks/${name}.md`, import.meta.url);
     const page = readFileSync(path, "utf8");
-    if (layout === "branch" && name === pages[1]?.[0]) await moveOperatorToBranch(sites);
+    if (layout === "branch" && name !== pages[0]?.[0]) await moveOperatorToBranch(sites);
     const seen = await followPage(sites, page, actions);
     expect(seen).toContain("```console");
     if (isRecording && (layout === undefined || checked === "output")) writeFileSync(path, seen);

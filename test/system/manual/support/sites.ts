@@ -19,7 +19,7 @@ const UPLINKS = { "site-a": 1, "site-b": 2, "site-c": 3, "new-host": 4, laptop: 
 const MACHINES = ["internet", ...Object.values(LANS), ...Object.keys(UPLINKS)];
 const BRANCHES = ["site-b", "site-c", "new-host"];
 const routerOf = (branch: string): string => `${branch}-nat`;
-const RUNS_ARCTIC = /^site-|^new-host$/;
+const RUNS_ARCTIC = /^(site-.|new-host)$/;
 
 /**
  * wg-quick sets resolvers through this program. Debian's resolvconf packages would also take over resolv.conf on the
@@ -54,18 +54,29 @@ until grep -qs ${isReady} ${log}; do kill -0 $! || { cat ${log}; exit 1; }; slee
 
 /**
  * With "nat", each host but site-a is behind a NAT router of its own, and all have the same private address. With
- * "branch", site-a's operator also moves to site-b after the first page.
+ * "branch", site-a's operator also moves to site-b after the first page. With "cloud", only site-b is behind NAT, because
+ * the page builds a VPC from the other hosts.
  */
-export type Layout = "public" | "nat" | "branch";
+const BEHIND_NAT = { public: [], nat: BRANCHES, branch: BRANCHES, cloud: ["site-b"] };
+export type Layout = keyof typeof BEHIND_NAT;
 
-/** From now on, `arctic` on site-a keeps its files, but runs in site-b's network and calls site-b's agent. */
+/**
+ * From now on, `arctic` on site-a keeps its files, but runs in site-b's network and calls site-b's agent. If the operator
+ * loses the configuration, commands run on site-a again.
+ */
 export async function moveOperatorToBranch(sites: Sites): Promise<void> {
   const pid = (await sites.run("site-b", "cat /run/init.pid")).output.trim();
+  const wrapper = `#!/bin/sh
+    grep -qs site-b ~/.config/arctic/config.yaml || exec /run/arctic-cli "$@"
+    exec nsenter --target ${pid} --net /run/arctic-cli "$@"`;
   const { code, output } = await sites.run(
     "site-a",
-    `set -e; arctic cache refresh; arctic config set default_peer site-b; cp "$(command -v arctic)" /run/arctic-cli
-    printf '#!/bin/sh\\nexec nsenter --target ${pid} --net /run/arctic-cli "$@"' >/run/at-branch; chmod +x /run/at-branch
-    mount --bind /run/at-branch "$(command -v arctic)"; arctic status | grep 'as seen from site-b'`,
+    `set -e; arctic cache refresh; arctic config set default_peer site-b
+    if [ ! -e /run/at-branch ]; then
+      cp "$(command -v arctic)" /run/arctic-cli; echo '${wrapper}' >/run/at-branch; chmod +x /run/at-branch
+      mount --bind /run/at-branch "$(command -v arctic)"
+    fi
+    arctic status | grep 'as seen from site-b'`,
   );
   if (code !== 0) throw new Error(`the operator cannot work through site-b:\n${output}`);
 }
@@ -85,11 +96,12 @@ export interface Sites {
 }
 
 export async function makeSites(layout: Layout = "public"): Promise<Sites> {
-  const hidden = layout === "public" ? [] : BRANCHES;
-  const world = await makeHosts([...MACHINES, ...hidden.map(routerOf)]);
+  const hidden: readonly string[] = BEHIND_NAT[layout];
+  const machines = [...MACHINES, ...hidden.map(routerOf)];
+  const world = await makeHosts(machines);
   const shells = new Map<string, Promise<Shell>>();
   const run = async (machine: string, line: string): Promise<Ran> => {
-    if (!MACHINES.includes(machine)) throw new Error(`there is no machine ${machine}, only ${MACHINES.join(", ")}`);
+    if (!machines.includes(machine)) throw new Error(`there is no machine ${machine}, only ${machines.join(", ")}`);
     const shell = shells.get(machine) ?? boot(world, machine);
     shells.set(machine, shell);
     return (await shell)(line);

@@ -1,4 +1,5 @@
 import { writeFileSync } from "node:fs";
+import type { PeerId } from "@arctic/core";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
@@ -113,7 +114,9 @@ test("the effects name another VPN's route", async () => {
 
 test("an invited site captures nothing, but a network that waits for a new gateway fails closed", async () => {
   expect(await said("peers invite --name south --network 10.3.0.0/24")).toContain("when its gateway joins");
-  const peer_ids = (await office.client.allNetworks()).find(({ name }) => name === "south")?.peer_ids ?? [];
+  // Another peer may have issued the ticket, and reports its tickets after a short delay.
+  await expect.poll(async () => (await office.client.listTickets()).tickets).toHaveLength(1);
+  const peer_ids = (await office.client.listTickets()).tickets.map(({ id }) => id as PeerId);
   await said("networks add 10.5.0.0/24 --peer peer-1 --name moved");
   await office.client.putNetwork("moved", { cidr: "10.5.0.0/23", peer_ids });
   await captured().toEqual(["10.2.0.0/24", "10.5.0.0/23"]);

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { until } from "@arctic/testkit/agents/agents.ts";
+import { isBehindNat } from "@arctic/testkit/agents/layout.ts";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import type { ScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -177,27 +178,29 @@ test("a gateway whose data plane is too old gets no key and no new field in its 
   await founder.ok("devices failover --remove peer-2");
 });
 
-test("the key survives the first gateway's revocation and a backup from before the decision, and passes to a replacement", async () => {
-  const { agent, client } = office.cluster.at(1);
-  await office.cluster.settle();
-  await office.agent.agent.stop();
-  await until("peer-0 is down", async () => (await client.allPeers()).some(({ is_down }) => is_down));
-  await founder.ok(`devices add lost --peer peer-1 ${via(1)}`);
-  expect(await said(`devices delete lost --yes ${via(1)}`)).toContain("the gateway peer-0 is down");
-  expect(await said(`peers delete peer-0 --yes ${via(1)}`)).toContain("peer-0 may still know the private key");
-  await until(
-    "peer-2 knows of the revocation",
-    async () => (await office.cluster.at(2).client.getStatus()).totals.members === 2,
-  );
-  await agent.restart(() => {
-    rmSync(agent.config.stateDir, { recursive: true });
-    restore(office.at("backup"), agent.config.stateDir);
-    delete dataplane(1).deviceKey;
+// Branches behind NAT cannot reach each other without the first host. The manual's page on headquarters tests that loss.
+if (!isBehindNat(1))
+  test("the key survives the first gateway's revocation and a backup from before the decision, and passes to a replacement", async () => {
+    const { agent, client } = office.cluster.at(1);
+    await office.cluster.settle();
+    await office.agent.agent.stop();
+    await until("peer-0 is down", async () => (await client.allPeers()).some(({ is_down }) => is_down));
+    await founder.ok(`devices add lost --peer peer-1 ${via(1)}`);
+    expect(await said(`devices delete lost --yes ${via(1)}`)).toContain("the gateway peer-0 is down");
+    expect(await said(`peers delete peer-0 --yes ${via(1)}`)).toContain("peer-0 may still know the private key");
+    await until(
+      "peer-2 knows of the revocation",
+      async () => (await office.cluster.at(2).client.getStatus()).totals.members === 2,
+    );
+    await agent.restart(() => {
+      rmSync(agent.config.stateDir, { recursive: true });
+      restore(office.at("backup"), agent.config.stateDir);
+      delete dataplane(1).deviceKey;
+    });
+    await expect.poll(() => dataplane(1).deviceKey, PATIENT).toBe(ownKeys[0]);
+    await connectTo(1);
+    await until("peer-2 is linked", async () => (await client.getStatus()).totals.connected === 1);
+    const output = await said(`peers replace ${idOf(0)} --with peer-2 --yes ${via(2)}`);
+    expect(output).not.toMatch(/new file|outdated/);
+    await expect.poll(() => dataplane(2).deviceKey, PATIENT).toBe(ownKeys[0]);
   });
-  await expect.poll(() => dataplane(1).deviceKey, PATIENT).toBe(ownKeys[0]);
-  await connectTo(1);
-  await until("peer-2 is linked", async () => (await client.getStatus()).totals.connected === 1);
-  const output = await said(`peers replace ${idOf(0)} --with peer-2 --yes ${via(2)}`);
-  expect(output).not.toMatch(/new file|outdated/);
-  await expect.poll(() => dataplane(2).deviceKey, PATIENT).toBe(ownKeys[0]);
-});
