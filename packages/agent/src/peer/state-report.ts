@@ -68,9 +68,9 @@ const MAX_PROBLEM_CHARS = 300;
  * Whether no member reaches the peer. A member that does reach it refutes the others' suspicions within a second or
  * two.
  */
-export function isDown({ standing, reachability, reachedBy, unreachedBy }: PeerView): boolean {
+export function isDown({ standing, reachability, reachedBy, unreachedBy, isContradicted }: PeerView): boolean {
   if (standing !== "member" || reachability === "connected") return false;
-  const isSuspected = unreachedBy.length > 0;
+  const isSuspected = unreachedBy.length > 0 && isContradicted !== true;
   return reachability === "unreachable" ? isSuspected || reachedBy === 0 : isSuspected && reachedBy === 0;
 }
 

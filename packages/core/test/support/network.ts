@@ -46,6 +46,7 @@ export class Network {
   readonly #silences = new Set<string>();
   #queue: Delivery[] = [];
   #links = 0;
+  #stalled: TestPeer | undefined;
 
   add(...peers: readonly TestPeer[]): void {
     for (const peer of peers) this.#peerByAddress.set(peer.address, peer);
@@ -85,6 +86,14 @@ export class Network {
   heal(a: TestPeer, b: TestPeer): void {
     this.#cuts.delete(pairOf(a, b));
     this.#silences.delete(pairOf(a, b));
+  }
+
+  /** Advances the clock while one peer gets no CPU time. It then reads all its frames at once. */
+  stall(peer: TestPeer, ms: number): void {
+    this.#stalled = peer;
+    this.advance(ms);
+    this.#stalled = undefined;
+    this.run();
   }
 
   /** Feeds one input to a peer, and processes all its consequences without advancing the clock. */
@@ -136,7 +145,7 @@ export class Network {
   /** Advances the clock, and wakes each peer at the times that it requested. */
   advance(ms: number): void {
     const until = this.now + ms;
-    const peers = [...this.#peerByAddress.values()];
+    const peers = [...this.#peerByAddress.values()].filter((peer) => peer !== this.#stalled);
     for (let wakes = 0; ; wakes += 1) {
       if (wakes > INPUTS_PER_RUN) throw new Error("the peers wake without end");
       const [next] = peers.toSorted((a, b) => a.node.wakeAt - b.node.wakeAt);
@@ -158,7 +167,8 @@ export class Network {
   #next(): Delivery | undefined {
     const firstByChannel = new Map<string, Delivery>();
     for (const delivery of this.#queue) {
-      const { input } = delivery;
+      const { input, to } = delivery;
+      if (to === this.#stalled) continue;
       const channel = "link" in input ? input.link : "dial" in input ? input.dial : "";
       if (!firstByChannel.has(channel)) firstByChannel.set(channel, delivery);
     }

@@ -52,6 +52,11 @@ export interface PeerView {
   readonly reachedBy: number;
   /** The members that have reported the peer as gone since a member last reported an answer. Sorted by id. */
   readonly unreachedBy: readonly PeerId[];
+  /**
+   * True if the peer is suspected, but every linked member reports that it reaches the peer. Peers behind NAT suspect
+   * each other, and such a report can arrive after its refutation.
+   */
+  readonly isContradicted?: boolean;
   /** True if the last link to the peer ended because pings went unanswered, and was not closed by either side. */
   readonly isSilent?: boolean;
   readonly provenAddresses: readonly string[];

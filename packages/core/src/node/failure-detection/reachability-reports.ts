@@ -95,6 +95,7 @@ export class ReachabilityReports {
     readonly reachedBy: number;
     readonly unreachedBy: readonly PeerId[];
     readonly isSilent: boolean;
+    readonly isContradicted: boolean;
   } {
     const { links } = this.#state;
     let reachedBy = links.to(peer) === undefined ? 0 : 1;
@@ -105,7 +106,9 @@ export class ReachabilityReports {
     }
     const suspectors = [...(this.#suspectorsByPeer.get(peer) ?? [])];
     const unreachedBy = suspectors.filter((suspector) => this.#state.isMember(suspector)).sort();
-    return { reachedBy, unreachedBy, isSilent: this.#ownByPeer.get(peer)?.isSilent === true };
+    const isContradicted =
+      unreachedBy.length > 0 && reachedBy > 0 && links.inUse().every((link) => reachers?.has(link.peer));
+    return { reachedBy, unreachedBy, isContradicted, isSilent: this.#ownByPeer.get(peer)?.isSilent === true };
   }
 
   isSuspected(peer: PeerId): boolean {
