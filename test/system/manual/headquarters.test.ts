@@ -16,6 +16,8 @@ async function formCluster(sites: Sites): Promise<void> {
   }
   await must(sites, "site-a", "arctic access allow --from all --to all");
   await carriesTraffic(sites);
+  // The lasting state begins when the branch gives up dialling the other branch.
+  await eventually(sites, "site-b", "arctic peers get site-c | grep -w unreachable");
   await eventually(sites, "site-b", "arctic health");
   await sameThroughBranch(sites);
 }

@@ -1,7 +1,6 @@
 import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/client";
 import { isAgent } from "@arctic/planner";
 import * as Flags from "@oclif/core/flags";
-import { isPeerDown } from "../compose/prepare.ts";
 import { type Config, currentCluster, endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { configFailure, EXIT, type ExitCode, Failure, messageOf } from "../host/failure.ts";
@@ -10,6 +9,7 @@ import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
 import { localAccess } from "../session/local-agent.ts";
+import { isPeerDown } from "../session/pick.ts";
 import { acceptTimeoutMsOf, checkedEndpoint, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { savePeers } from "../session/update-config.ts";
 import { table } from "../view/table.ts";

@@ -9,7 +9,7 @@ import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost, explainOwnLicense } from "../session/bootstrap.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
-import { isEnded } from "../session/pick.ts";
+import { isEnded, isPeerDown } from "../session/pick.ts";
 import { knownPeerFrom } from "../session/update-config.ts";
 import { waitUntil } from "../session/wait-until.ts";
 import { say, showProgress } from "../view/output.ts";
@@ -25,7 +25,7 @@ import {
   serviceChange,
 } from "./plan.ts";
 import { type AccessStep, isAccessStep, planAccess } from "./policy/plan.ts";
-import { type Access, addressOf, type Hub, isKnownIn, isPeerDown, type Prepared } from "./prepare.ts";
+import { type Access, addressOf, type Hub, isKnownIn, type Prepared } from "./prepare.ts";
 import { elapsedText, stepText } from "./step-text.ts";
 
 export interface ApplyOptions {

@@ -28,7 +28,7 @@ import {
   trustOfCluster,
 } from "../session/clients.ts";
 import { warnOfLostConfiguration } from "../session/losses.ts";
-import { isEnded, withName } from "../session/pick.ts";
+import { isEnded, isPeerDown, withName } from "../session/pick.ts";
 import {
   acceptTimeoutMsOf,
   checkedEndpoint,
@@ -376,9 +376,4 @@ export function accessFrom(
     timeoutMs: timeoutMsOf(flags, readConfig(configPath)),
     acceptTimeoutMs: acceptTimeoutMsOf(flags, readConfig(configPath)),
   };
-}
-
-/** A member that the answering peer cannot dial is not down while another member reaches it. */
-export function isPeerDown({ is_down, is_agent_down, state }: Peer): boolean {
-  return is_agent_down === true || (is_down ?? state === "unreachable");
 }

@@ -3,9 +3,9 @@
 import type { ChangeEffects } from "@arctic/client";
 import { ApiError, MAX_DIALLED, type MemberAddress, type Peer, type Service, type UndoneChange } from "@arctic/client";
 import { isAgent } from "@arctic/planner";
-import { isPeerDown } from "../compose/prepare.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import type { RootKey } from "../license/root-key.ts";
+import { isPeerDown } from "../session/pick.ts";
 import { oneLine } from "../view/table.ts";
 import { type CarriedConfiguration, carriedConfiguration } from "./configuration.ts";
 import type { Side } from "./side.ts";

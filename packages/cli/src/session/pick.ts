@@ -113,3 +113,9 @@ function sharedPrefix(a: string, b: string): number {
   while (length < a.length && a.charAt(length).toLowerCase() === b.charAt(length).toLowerCase()) length += 1;
   return length;
 }
+
+/** A member that the answering peer cannot dial is not down while another member reaches it. */
+export function isPeerDown({ is_down, problems, state }: Peer): boolean {
+  // An agent that is too old to report problems does not report `is_down` either.
+  return is_down === true || (problems === undefined && state === "unreachable");
+}

@@ -234,7 +234,9 @@ describe("three real agents on loopback", () => {
 
   test("remove-self does not fail over to another", async () => {
     const config = readFileSync(at("config.yaml"), "utf8").replaceAll(agents[0]?.address ?? "", "127.0.0.1:1");
-    writeFileSync(at("alpha-away.yaml"), config, { mode: 0o600 });
+    // Behind NAT, beta no longer listens at the address in the file.
+    const listed = /beta, address: ([\d.:]+)/.exec(readFileSync(at("cluster.yaml"), "utf8"))?.[1] ?? "";
+    writeFileSync(at("alpha-away.yaml"), config.replaceAll(listed, agents[1]?.address ?? ""), { mode: 0o600 });
     const away = ["--config", at("alpha-away.yaml")];
     expect((await arctic("peers", "remove-self", "--yes", ...away)).code).toBe(4);
     expect(await ok("peers", "list", ...away)).toContain("gamma");

@@ -7,7 +7,7 @@ import { warnIfKeyIsShared } from "../../devices/failover.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfDnsClients, warnOfLostFiles } from "../../session/losses.ts";
-import { pickPeer, withName } from "../../session/pick.ts";
+import { isPeerDown, pickPeer, withName } from "../../session/pick.ts";
 import { clientWithout } from "../../session/session.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { findTicket, openTickets, withdraw } from "../../ticket/open-tickets.ts";
@@ -52,7 +52,7 @@ export default class PeersDelete extends ClusterCommand {
     await warnIfKeyIsShared(client, peer.id, peer.name);
     await warnOfLostFiles(client, peer.id);
     // A stolen host must not delay its revocation, so a script does not wait for its answer.
-    if (!flags.yes && peer.state === "connected") await warnOfDnsClients(client.viaPeer(peer.id));
+    if (!flags.yes && !isPeerDown(peer)) await warnOfDnsClients(client.viaPeer(peer.id));
     await confirm(`Revoke ${name}? This is permanent.`, flags);
     // No agent revokes itself.
     const revoker = (peer.is_local ? await clientWithout(peer.id, session, flags) : undefined) ?? client;

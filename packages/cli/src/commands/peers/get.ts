@@ -6,7 +6,7 @@ import { askMembers } from "../../diagnosis/ask-members.ts";
 import { sinceFlag, untilFlag } from "../../flags/time-flag.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { pickPeer } from "../../session/pick.ts";
+import { isPeerDown, pickPeer } from "../../session/pick.ts";
 import { linkHistoryText } from "../../view/link-history.ts";
 import { peerFields } from "../../view/peers.ts";
 import { uplinksText } from "../../view/uplinks.ts";
@@ -46,7 +46,7 @@ export default class PeersGet extends ClusterCommand {
     const peers = await client.allPeers();
     const peer = pickPeer(peers, args.peer);
     // Only the peer itself knows its uplinks.
-    const asked = peer.has_dataplane && peer.state !== "unreachable" ? [peer] : [];
+    const asked = peer.has_dataplane && !isPeerDown(peer) ? [peer] : [];
     const [[report], history] = await Promise.all([
       askMembers(client, asked, (member) => member.getReport()),
       since === undefined ? undefined : askHistory(client, peer, peers, { since, until }, showsAll),
