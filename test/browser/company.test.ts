@@ -170,18 +170,11 @@ describeInBrowser("the dashboard of a company", () => {
     expect(bodies.join()).not.toContain(sharedSecretOf(ticket.secret));
   });
 
-  it("lets a public relay issue the ticket of a peer that has no public address", async () => {
+  it("says where to invite a host if this peer has no public address", async () => {
     const { agent, made } = office.cluster.at(1);
     await client.updatePeer(made.peer_id, { is_relay: true, addresses: ["hq.invalid:8080", agent.address()] });
     await open("#/peers/invite", "Invite a host");
-    await page.getByText("must be able to reach peer-1").waitFor();
-    await page.getByLabel("Addresses").fill("192.168.9.0/24");
-    await page.getByLabel("Name of the site").fill("lyon");
-    await press("Create a ticket");
-    await page.locator("pre.ticket").waitFor();
-    const issued = async () => (await client.listTickets()).tickets.filter(({ uses }) => uses === undefined);
-    await expect.poll(issued).toMatchObject([{ issued_by: made.peer_id }]);
-    for (const { id } of await issued()) await client.deleteTicket(id);
+    await expect.poll(() => page.locator("p.warning").textContent()).toContain("use the dashboard of peer-1");
   });
 
   it("renames a device with its rules", async () => {

@@ -15,13 +15,13 @@ export function Invite({ state }: { readonly state: State }) {
   const [cidr, setCidr] = useState("");
   const [site, setSite] = useState("");
   const hasLan = cidr !== "";
-  const standIn = publicStandIn(state.peers);
-  const issuer = standIn ?? state.peers.find(({ is_local }) => is_local);
   const create = (event: Event): void => {
     event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
-    run(() => invited((name) => String(form.get(name) ?? "").trim(), standIn?.id));
+    run(() => invited((name) => String(form.get(name) ?? "").trim()));
   };
+  const relay = publicStandIn(state.peers);
+  const own = state.peers.find(({ is_local }) => is_local);
   return (
     <>
       <div class="page-head">
@@ -30,9 +30,15 @@ export function Invite({ state }: { readonly state: State }) {
       {result === undefined ? (
         <form onSubmit={create}>
           <p>
-            A ticket admits one host, within an hour. That host must be able to reach {issuer?.name} at one of these
-            addresses: {issuer?.addresses.join(", ")}.
+            A ticket admits one host, within an hour. That host must be able to reach {own?.name} at one of these
+            addresses: {own?.addresses.join(", ")}.
           </p>
+          {relay !== undefined && (
+            <p class="notice warning">
+              {own?.name} has no public address. To invite a host at another site, use the dashboard of {relay.name}, or
+              run <code>arctic peers invite</code>.
+            </p>
+          )}
           <Card title="The host">
             <Field label="Name of the site" hint="Empty for the host's own name">
               <input
@@ -94,9 +100,9 @@ export function Invite({ state }: { readonly state: State }) {
  * Creates the ticket and its network. If the network is refused, the ticket is never shown. An unused ticket adds
  * nothing to the cluster.
  */
-async function invited(typed: (field: string) => string, peer: string | undefined): Promise<IssuedTicket> {
+async function invited(typed: (field: string) => string): Promise<IssuedTicket> {
   const { body, issue } = prepareTicket(Date.now());
-  const issued = issue(await request("POST", "/v1/tickets", { body, peer }));
+  const issued = issue(await request("POST", "/v1/tickets", { body }));
   if (typed("cidr") !== "")
     await request("PUT", `/v1/networks/${encodeURIComponent(typed("name"))}`, {
       body: {
@@ -107,7 +113,6 @@ async function invited(typed: (field: string) => string, peer: string | undefine
         groups: typed("groups").match(/[^,\s]+/g) ?? [],
       },
       headers: { "if-none-match": "*" },
-      peer,
     });
   return issued;
 }
