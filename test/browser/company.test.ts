@@ -174,7 +174,7 @@ describeInBrowser("the dashboard of a company", () => {
     const { agent, made } = office.cluster.at(1);
     await client.updatePeer(made.peer_id, { is_relay: true, addresses: ["hq.invalid:8080", agent.address()] });
     await open("#/peers/invite", "Invite a host");
-    await expect.poll(() => page.locator("p.warning").textContent()).toContain("use the dashboard of peer-1");
+    await expect.poll(() => page.locator("form li.warning").textContent()).toContain("use the dashboard of peer-1");
   });
 
   it("renames a device with its rules", async () => {

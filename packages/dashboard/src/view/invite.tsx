@@ -34,10 +34,12 @@ export function Invite({ state }: { readonly state: State }) {
             addresses: {own?.addresses.join(", ")}.
           </p>
           {relay !== undefined && (
-            <p class="notice warning">
-              {own?.name} has no public address. To invite a host at another site, use the dashboard of {relay.name}, or
-              run <code>arctic peers invite</code>.
-            </p>
+            <ul class="problems">
+              <li class="warning">
+                {own?.name} has no public address. To invite a host at another site, use the dashboard of {relay.name},
+                or run <code>arctic peers invite</code>.
+              </li>
+            </ul>
           )}
           <Card title="The host">
             <Field label="Name of the site" hint="Empty for the host's own name">
