@@ -33,7 +33,9 @@ export default class ClusterCertificates extends ClusterCommand {
     );
     const missing = found.filter(({ certificate }) => certificate === undefined).map(({ name }) => name);
     if (missing.length === 0) return;
-    say(`No agent with the right certificate answered for ${missing.join(", ")}. See arctic health.`);
+    say(
+      `No agent with the right certificate answered for ${missing.join(", ")}. See arctic health. A host behind NAT answers only with an operator's credential, and through upgraded agents.`,
+    );
     process.exitCode = EXIT.partial;
   }
 }
