@@ -104,41 +104,33 @@ describeUnlessMissing(missing, "three hosts, two of them with the same LAN addre
   };
   const ask = async (host: Host, ...argv: (string | number)[]): Promise<string[]> =>
     JSON.parse(await world.inside(host, process.execPath, TAGGED, "ask", ...argv.map(String)));
-  /** If two CPUs choose the same NAT mapping at the same moment, Linux drops one flow's first packet, and counts that. */
-  const lostRaces = async (): Promise<number> => {
-    const counters = (await world.behindVeth("b", "conntrack", "-S")).matchAll(/insert_failed=(\d+)/g);
-    return [...counters].reduce((sum, [, count]) => sum + Number(count), 0);
-  };
 
   test.each([
     ["10.71.3.2", "10.71.1.2"],
     ["fd71:3::2", "fd71:1::2"],
   ])("two simultaneous clients with the same address and port get their own answers: UDP to %s", async (to, from) => {
     const tags = (name: string) => Array.from({ length: 50 }, (_, at) => `${name}-${at}`);
-    const before = await lostRaces();
+    // One flow begins first. If two CPUs choose the same NAT mapping at the same moment, Linux drops one packet.
+    expect(await ask("client", to, 9001, from, 5555, "first", 1)).toHaveLength(1);
     const both = await Promise.all(
       (["client", "twin"] as const).map((name) => ask(name, to, 9001, from, 5555, name, 50)),
     );
-    for (const [at, name] of ["client", "twin"].entries()) {
-      const [first, ...later] = tags(name);
-      const answered = both[at]?.map((answer) => answer.split(" ")[1]);
-      expect(answered?.filter((tag) => tag !== first).sort()).toEqual(later.sort());
-    }
-    expect(both.flat()).toHaveLength(100 - ((await lostRaces()) - before));
+    expect(both.map((answers) => answers.map((answer) => answer.split(" ")[1]).sort())).toEqual([
+      tags("client").sort(),
+      tags("twin").sort(),
+    ]);
   });
 
   test.each(["10.71.3.2", "fd71:3::2"])(
     "they also get their own answers to TCP, and to echo requests with the same id: %s",
     async (to) => {
-      const before = await lostRaces();
+      await world.inside("client", "ping", "-n", "-e", "77", "-c", "1", to);
       const pings = await Promise.all(
         (["client", "twin"] as const).map((name) =>
           world.inside(name, "ping", "-n", "-e", "77", "-c", "5", "-l", "5", to),
         ),
       );
-      const answered = pings.map((said) => [...said.matchAll(/bytes from .* icmp_seq=(\d)/g)].map(([, at]) => at));
-      for (const numbers of answered) expect(numbers.filter((at) => at !== "1").sort()).toEqual(["2", "3", "4", "5"]);
-      expect(answered.flat()).toHaveLength(10 - ((await lostRaces()) - before));
+      for (const said of pings) expect(said).toContain("5 received");
       const fetched = await Promise.all(
         [1_000_000, 1_000_001].map((bytes, at) =>
           world.inside(at === 0 ? "client" : "twin", process.execPath, CLIENT, "tcp", to, String(bytes)),
