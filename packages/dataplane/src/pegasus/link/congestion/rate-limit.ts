@@ -1,7 +1,7 @@
 /**
  * Keeps an uplink's queue short. BBR sends at the highest rate that it has seen recently. Alongside other traffic, such
  * as a call, that rate is slightly too high, and the queue grows to a round trip. So a link sends slightly slower while
- * its packets are queued.
+ * its packets are queued, unless the queue is that of a competing flow.
  */
 import { RATE_LIMIT_TIMING } from "../../../base/timing/pegasus.ts";
 
@@ -19,6 +19,8 @@ export interface BbrModel {
 /** The kernel's latest measurements of a path. */
 export interface PathSample {
   readonly roundTripMs: number;
+  /** TCP's minimum covers five minutes, whereas BBR's covers ten seconds. */
+  readonly leastRoundTripMs: number;
   readonly deliveredPerMs: number;
   /** The share of the unacknowledged packets that count as lost. */
   readonly lostShare: number;
@@ -34,6 +36,11 @@ const GROWTH = 1.03;
 const OVERFLOW_SHARE = 0.1;
 /** BBR remembers its highest rate for this many round trips. */
 const MEMORY_ROUND_TRIPS = 10;
+/**
+ * BBR empties its own part of the queue to measure the round trip. If this multiple of TCP's minimum remains, a competing
+ * flow fills the queue, and would take whatever the link yields.
+ */
+const COMPETITION_FACTOR = 2;
 
 export class RateLimit {
   #grown = { bytesPerMs: 0, atMs: 0 };
@@ -44,7 +51,9 @@ export class RateLimit {
   next(model: BbrModel, sample: PathSample, nowMs: number): number | undefined {
     const { leastRoundTripMs, gain } = model;
     const { roundTripMs } = sample;
-    const isQueued = roundTripMs - leastRoundTripMs > RATE_LIMIT_TIMING.noiseMs + BURST_BYTES / model.bytesPerMs;
+    const noiseMs = RATE_LIMIT_TIMING.noiseMs + BURST_BYTES / model.bytesPerMs;
+    if (leastRoundTripMs > COMPETITION_FACTOR * sample.leastRoundTripMs + noiseMs) return undefined;
+    const isQueued = roundTripMs - leastRoundTripMs > noiseMs;
     const bytesPerMs = Math.min(model.bytesPerMs, this.#rateSinceOverflow(sample, isQueued, nowMs));
     if (!isQueued || bytesPerMs > GROWTH * this.#grown.bytesPerMs) this.#grown = { bytesPerMs, atMs: nowMs };
     if (!isQueued && bytesPerMs === model.bytesPerMs) return undefined;

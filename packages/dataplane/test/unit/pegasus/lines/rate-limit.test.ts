@@ -6,6 +6,7 @@ const STARTING = 2.89;
 const path = (gain: number, bytesPerMs = 1250) => ({ bytesPerMs, leastRoundTripMs: 100, gain });
 const sample = (roundTripMs: number, lostShare = 0, deliveredPerMs = 1250) => ({
   roundTripMs,
+  leastRoundTripMs: 100,
   lostShare,
   deliveredPerMs,
 });
@@ -18,6 +19,14 @@ test("with a queue, a link sends less than the line's rate, except in BBR's prob
   const limit = new RateLimit();
   expect(limit.next(path(1), sample(130), 0)).toBeLessThan(1250);
   expect(limit.next(path(1.25), sample(130), 1000)).toBe(1.25 * 1250);
+});
+
+test("a link does not yield to a queue that has survived BBR's measurement, and yields again when that queue is gone", () => {
+  const limit = new RateLimit();
+  const measured = (leastRoundTripMs: number) => ({ ...path(1), leastRoundTripMs });
+  expect(limit.next(measured(400), sample(500), 0)).toBeUndefined();
+  expect(limit.next(measured(400), sample(500, 0.3, 600), 1000)).toBeUndefined();
+  expect(limit.next(measured(130), sample(160), 2000)).toBeCloseTo(0.92 * 1250);
 });
 
 test("the time that a slow line takes for two packets is no queue", () => {
