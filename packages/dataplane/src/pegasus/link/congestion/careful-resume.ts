@@ -48,7 +48,8 @@ export class CarefulResume {
   /** Call it before a write. Returns true if the link has rested, and BBR should restart now. */
   needsRestart(sample: ResumeSample, writeBytes: number, nowMs: number): boolean {
     const { leastRoundTripMs, windowBytes, inFlightBytes, unsentBytes } = sample;
-    const isBusy = inFlightBytes + unsentBytes >= 32 * TRANSFER_BYTES;
+    // On a slow path, one write takes longer than a rest.
+    const isBusy = unsentBytes >= TRANSFER_BYTES || inFlightBytes >= 32 * TRANSFER_BYTES;
     const hasRested = !isBusy && nowMs - this.#transferredAtMs >= CAREFUL_RESUME_TIMING.restMs;
     if (writeBytes >= TRANSFER_BYTES) this.#transferredAtMs = nowMs;
     // BBR shrinks its window during a measurement or a recovery, and a restart would lose the window to restore.
