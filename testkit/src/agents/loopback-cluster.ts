@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { License } from "@arctic/core";
 import type { AgentParts } from "../../../packages/agent/src/agent.ts";
 import type { Bootstrapped, Client } from "../../../packages/agent/src/api/client/index.ts";
@@ -79,4 +80,12 @@ export async function startLoopbackCluster(
     await cluster.settle();
   }
   return cluster;
+}
+
+/** Waits until two members hold the same records. Returns at once if either does not answer, or has no link. */
+export async function untilInStep(one: Client, other: Client): Promise<void> {
+  await until("both members hold the same records", async () => {
+    const [first, second] = await Promise.all([one, other].map((client) => client.getStatus().catch(() => undefined)));
+    return !first?.totals.connected || !second?.totals.connected || isDeepStrictEqual(first.hashes, second.hashes);
+  });
 }

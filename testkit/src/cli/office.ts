@@ -10,7 +10,7 @@ import { readConfig, writeConfig } from "../../../packages/cli/src/config/config
 import { clusterFrom } from "../../../packages/cli/src/session/bootstrap.ts";
 import { credentialsOf, trustOfCluster } from "../../../packages/cli/src/session/clients.ts";
 import { worksAtBranch } from "../agents/layout.ts";
-import { startLoopbackCluster } from "../agents/loopback-cluster.ts";
+import { startLoopbackCluster, untilInStep } from "../agents/loopback-cluster.ts";
 import { reportWith, type ScriptedDataplane, startScriptedDataplane } from "../doubles/scripted-dataplane.ts";
 import { personWith } from "./arctic.ts";
 
@@ -48,12 +48,20 @@ export async function startOffice(size: number, gateways = 1, settings: Partial<
   writeConfig(at("founder.yaml"), withCluster(readConfig(at("founder.yaml")), known, "make_current"));
   await client.putNetwork("hq", { cidr: "10.1.0.0/24", peer_ids: [made.peer_id] });
 
+  /** A test's client asks headquarters, so it must not overtake the gossip from or to a command at the branch. */
+  const inStep = async <T>(command: () => Promise<T>): Promise<T> => {
+    if (known === first) return command();
+    await untilInStep(client, branch.client);
+    const result = await command();
+    await untilInStep(client, branch.client);
+    return result;
+  };
   const person = (name: string) => {
     const { arctic, ok, json } = personWith(() => ({ HOME: home, ARCTIC_CONFIG: at(`${name}.yaml`) }));
     return {
-      run: (line: string) => arctic(...line.split(" ")),
-      ok: (line: string) => ok(...line.split(" ")),
-      json: (line: string) => json(...line.split(" ")),
+      run: (line: string) => inStep(() => arctic(...line.split(" "))),
+      ok: (line: string) => inStep(() => ok(...line.split(" "))),
+      json: (line: string) => inStep(() => json(...line.split(" "))),
     };
   };
   const founder = person("founder");

@@ -29,8 +29,10 @@ async function officeWithAccess(owner: number): Promise<Office> {
     fully_transparent: false,
     bandwidth_limit_mbps: 0,
   });
-  await until("the ticket is known", async () => (await office.client.listTickets()).tickets.length === 1);
-  await until("the service is known", async () => (await office.client.allServices()).length === 1);
+  for (const { client } of cluster.members) {
+    await until("the ticket is known", async () => (await client.listTickets()).tickets.length === 1);
+    await until("the service is known", async () => (await client.allServices()).length === 1);
+  }
   return office;
 }
 
@@ -69,6 +71,7 @@ test.each([
     database.close();
     await agent.restart();
   }
+  await until("the peers are linked", async () => (await client.getStatus()).totals.connected === 1);
 
   await removeAccess(office);
   expect(await client.allNetworks()).toEqual([]);
