@@ -16,13 +16,14 @@ const SCHEDULING = {
 };
 
 /** These files take longest. If one of them started last, the other workers would have nothing to do. */
+const LONGEST = /\/test\/system\/(quickstart|gateway\/gateway|failures\/failures)\.test/;
 const LONG =
-  /\/(pegasus|devices|disk-full|quickstart|manual|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard|advice|networks|access|loss-repair|tunnel-key|conflicts|first-cluster|authority|faults)\.test/;
+  /\/system\/(manual|reports)\/|\/(pegasus|devices|disk-full|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard|advice|networks|access|loss-repair|tunnel-key|conflicts|first-cluster|authority|faults)\.test/;
 
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number => {
-      if (moduleId.endsWith("/gateway/gateway.test.ts")) return 0;
+      if (LONGEST.test(moduleId)) return 0;
       return LONG.test(moduleId) ? 1 : 2;
     };
     return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));

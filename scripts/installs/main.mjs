@@ -25,20 +25,24 @@ const SOURCES = {
 /** `npm run installs`: installs the programs as users do, outside the checkout, and sends traffic through a cluster of them. */
 await main(async () => {
   await setup({ debian: trafficPackages });
-  for (const [name, specsIn] of Object.entries(SOURCES)) {
-    const folder = await mkdtemp(join(tmpdir(), "arctic-install-"));
-    try {
-      // Pegasus runs as another user.
-      await chmod(folder, 0o755);
-      await step(`install from ${name}`, async () => install(folder, await specsIn(folder)));
-      await step("the programs start with the Node that runs npm", () => start(folder));
-      await step("they form a cluster and carry traffic", () => carryTraffic(folder));
-    } finally {
-      await rm(folder, { recursive: true, force: true });
-    }
-  }
+  // An installation mostly waits, for the registry or for an emulated path.
+  const results = await Promise.allSettled(Object.keys(SOURCES).map(checkSource));
+  for (const result of results) if (result.status === "rejected") throw result.reason;
   process.stdout.write(`${Object.keys(SOURCES).length} passed, 0 failed\n`);
 });
+
+async function checkSource(name) {
+  const folder = await mkdtemp(join(tmpdir(), "arctic-install-"));
+  try {
+    // Pegasus runs as another user.
+    await chmod(folder, 0o755);
+    await step(`${name}: install`, async () => install(folder, await SOURCES[name](folder)));
+    await step(`${name}: the programs start with the Node that runs npm`, () => start(folder));
+    await step(`${name}: they form a cluster and carry traffic`, () => carryTraffic(folder));
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}
 
 async function install(folder, specs) {
   writeFileSync(join(folder, "package.json"), '{ "type": "module" }');

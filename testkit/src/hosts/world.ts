@@ -134,13 +134,14 @@ export async function makeHosts<H extends string>(hosts: readonly H[]): Promise<
       return parts.join("\n---\n");
     },
     destroy: async () => {
-      for (const child of children) await child.end("SIGKILL").catch(() => {});
+      const endings = Promise.allSettled(children.map((child) => child.end("SIGKILL")));
       for (const host of hosts) {
         // A remaining process would keep the namespace and its output open.
         const { stdout: pids } = await run("ip", ["netns", "pids", name(host)]).catch(() => ({ stdout: "" }));
         for (const pid of pids.split("\n").filter(Boolean)) killIfThere(Number(pid));
         await run("ip", ["netns", "del", name(host)]).catch(() => {});
       }
+      await endings;
       await rm(folder, { recursive: true, force: true });
     },
   };
