@@ -38,9 +38,7 @@ async function checkSource(name) {
     await chmod(folder, 0o755);
     await step(`${name}: install`, async () => install(folder, await SOURCES[name](folder)));
     await step(`${name}: the programs start with the Node that runs npm`, () => start(folder));
-    // Both sources yield the same bundles, so only the source that installs sooner runs the long scenes.
-    const flags = name === "git" ? ["--quick"] : [];
-    await step(`${name}: they form a cluster and carry traffic`, () => carryTraffic(folder, flags));
+    await step(`${name}: they form a cluster and carry traffic`, () => carryTraffic(folder));
   } finally {
     await rm(folder, { recursive: true, force: true });
   }
@@ -58,13 +56,13 @@ async function start(folder) {
 }
 
 /** Runs a copy of the quickstart, with symlinks to the installed programs in place of the built programs. */
-async function carryTraffic(folder, flags) {
+async function carryTraffic(folder) {
   cpSync(join(root, "examples/quickstart"), join(folder, "examples/quickstart"), { recursive: true });
   for (const [name, path] of Object.entries(bin)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     symlinkSync(join(folder, "node_modules/.bin", name), join(folder, path));
   }
-  const quickstart = ["examples/quickstart/main.ts", "--once", "--json", ...flags, "--run-dir", join(folder, "run")];
+  const quickstart = ["examples/quickstart/main.ts", "--once", "--json", "--run-dir", join(folder, "run")];
   const output = await runOrFail(pinnedNode(), quickstart, { cwd: folder });
   if (!/"mode": ?"traffic"/.test(output)) throw new Failure(`this host cannot carry traffic:\n${output}`);
 }

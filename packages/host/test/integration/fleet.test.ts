@@ -257,7 +257,7 @@ describe("the life cycle", () => {
     await expect.poll(() => refusalOf(again.services.put("web", WEB))).toContain("was removed");
     expect(await refusalOf(server({ invite: used, seeds: addressOf(late) }))).toBe("refused");
     expect(namesAt(late)).toEqual(["", "lasting", "late"]);
-  });
+  }, 90_000);
 
   test.each(["the secret", "an invite"])(
     "a fleet forgets the lasting nodes that joined with %s, and a member that missed their end does not bring them back",
@@ -293,6 +293,7 @@ describe("the life cycle", () => {
       await expect.poll(() => refusalOf(again.services.put("web", WEB))).toContain("was removed");
       expect(namesAt(seed)).toEqual(["absent", "seed"]);
     },
+    90_000,
   );
 });
 

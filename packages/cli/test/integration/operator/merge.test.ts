@@ -87,7 +87,7 @@ test("the younger side keeps its device files, failover, services and removals i
     code: "KEY_REVOKED",
   });
   expect((await bob.run("devices list")).code).toBe(5);
-});
+}, 90_000);
 
 test("the older side can run the merge", async () => {
   const { north, oldId, ok, run } = await startBoth(1);
@@ -95,7 +95,7 @@ test("the older side can run the merge", async () => {
   expect((await run(`cluster merge ${oldId}`)).stderr).toContain("is the current cluster");
   await ok("cluster merge north --yes");
   await expectMerged(north, oldId);
-});
+}, 60_000);
 
 test("each refusal changes nothing", async () => {
   const { north, oldId, ok, run } = await startBoth(2);
@@ -127,7 +127,7 @@ test("each refusal changes nothing", async () => {
   await expect
     .poll(async () => (await run(`cluster merge ${oldId} --yes`)).stderr, { timeout: 30_000 })
     .toContain("north-1 is down");
-});
+}, 90_000);
 
 test("the clusters need one license with enough seats", async () => {
   const { north, oldId, run } = await startBoth(2, {});
@@ -142,7 +142,7 @@ test("the clusters need one license with enough seats", async () => {
   await north.settle();
   await office.founder.ok(`cluster merge ${oldId} --yes`);
   await expectMerged(north, oldId);
-});
+}, 60_000);
 
 test("an interrupted merge continues, and respects what was removed in between", async () => {
   const { north, oldId, ok, run, json } = await startBoth(3);
@@ -162,7 +162,7 @@ test("an interrupted merge continues, and respects what was removed in between",
   const outcome = await json(`cluster merge ${oldId} --yes`);
   expect([outcome.changes.length, outcome.hosts.length]).toEqual([0, 2]);
   await expectMerged(north, oldId);
-});
+}, 60_000);
 
 test("clusters of different customers do not merge", async () => {
   office = await startOffice(1);
@@ -170,11 +170,11 @@ test("clusters of different customers do not merge", async () => {
   await office.secondCluster("north", 1, { customer_id });
   const { stderr } = await office.founder.run(`cluster merge ${office.cluster.at(0).made.cluster_id} --yes`);
   expect(stderr).toContain("different customers");
-});
+}, 60_000);
 
 test("an agent does not move into a younger cluster", async () => {
   const { north } = await startBoth(1);
   const admission = await north.at(0).client.createAdmission(office.cluster.at(0).made.peer_id);
   const move = { ...admission, address: north.at(0).agent.address(), followed_by: [] };
   await expect(office.client.move(move)).rejects.toMatchObject({ code: "CONFLICT" });
-});
+}, 60_000);

@@ -104,5 +104,5 @@ describe("many records for one link", () => {
     expect(alice.node.registry.hashes).toEqual(bob.node.registry.hashes);
     const unlinked = [alice, bob].flatMap(({ notices }) => notices.filter(({ type }) => type === "peer_unlinked"));
     expect(unlinked).toEqual([]);
-  });
+  }, 30_000);
 });

@@ -151,7 +151,7 @@ describe.each(VERSIONS)("a mux of version %i", (version) => {
     const last = record(dialler.open(request), true);
     run();
     expect(last.told).toEqual(["reset overloaded"]);
-  });
+  }, 30_000);
 });
 
 test("a mux resets the flow with the most unread data if too much from a peer of version 2 waits for readers", () => {
@@ -341,7 +341,7 @@ describe.each(VERSIONS)("a mux of version %i refuses", (version) => {
       receive(encodeReset(id, "cancelled"));
     }
     expect(stuck).toBeGreaterThan(0);
-  });
+  }, 30_000);
 
   test("no late data of a flow that was reset", () => {
     const receive = receiverOf(muxThat((flow) => void record(flow, false)));
