@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
 import type { Arctic } from "./cluster.ts";
 
 /** The part of the CLI's JSON output that the quickstart reads. The agent's schemas define the full output. */
 export type ClusterStatus = {
   converged: boolean;
+  hashes: Record<string, string>;
   totals: { members: number; connected: number; services: number };
   differences: { peer_id: string; reason: string }[];
 };
@@ -28,13 +30,22 @@ export async function waitUntilConverged(arctic: Arctic, hosts: readonly string[
   });
 }
 
-/** Waits until the first host finds the cluster converged twice in a row. */
-export async function waitUntilSettled(arctic: Arctic, withinMs: number): Promise<void> {
-  const isConverged = async () => ((await arctic.json("cluster", "status")) as ClusterStatus).converged;
+/**
+ * Returns the output of `arctic cluster status` for a converged cluster. A gateway may publish a report at any time, so
+ * the output counts only if no record has changed meanwhile. After `withinMs`, throws an error.
+ */
+export async function settledStatus(arctic: Arctic, withinMs: number): Promise<string> {
+  const read = async () => (await arctic.json("cluster", "status")) as ClusterStatus;
+  let output = "";
   await poll(withinMs, async () => {
     await arctic.json("cluster", "sync");
-    return (await isConverged()) && (await isConverged()) ? undefined : "the cluster has not converged";
+    const before = await read();
+    if (!before.converged) return "the cluster has not converged";
+    output = (await arctic.finish("cluster", "status")).stdout;
+    const after = await read();
+    return after.converged && isDeepStrictEqual(before.hashes, after.hashes) ? undefined : "its records keep changing";
   });
+  return output;
 }
 
 async function differencesAt(arctic: Arctic, host: string, members: number): Promise<string[]> {

@@ -4,7 +4,7 @@ import { keepBusy, openDashboard } from "./dashboard.ts";
 import type { Running } from "./host/processes.ts";
 import type { World } from "./host/world.ts";
 import { logPath, type Run } from "./run.ts";
-import { waitUntilSettled } from "./state.ts";
+import { settledStatus } from "./state.ts";
 import type { Checks } from "./view/result.ts";
 
 const suggestions = [
@@ -25,11 +25,11 @@ export async function printSummary(run: Run, checks: Checks, arctic: Arctic | un
   }
   if (arctic !== undefined) {
     // The last checks have changed the gateways' reports. If the cluster does not settle, its status says why.
-    await waitUntilSettled(arctic, 20_000).catch(() => undefined);
-    const { code, stdout } = await arctic.finish("cluster", "status");
-    if (code === 0) {
+    const currentStatus = async () => (await arctic.finish("cluster", "status")).stdout;
+    const status = await settledStatus(arctic, 60_000).catch(currentStatus);
+    if (status !== "") {
       screen.heading("arctic cluster status");
-      screen.line(stdout.trimEnd());
+      screen.line(status.trimEnd());
     }
   }
   const failed = checks.all.filter(({ ok }) => !ok);

@@ -92,6 +92,10 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
     }
   });
 
+  test("ends on a converged cluster", () => {
+    expect(first.output).toMatch(/^converged +yes$/m);
+  });
+
   test("leaves nothing behind, and the host's own network unchanged", () => {
     expectNothingLeftOf(first.result.run_id);
   });
