@@ -52,6 +52,11 @@ export function nameOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs, fa
 /** The mean rate during a download. */
 export const meanMbitOf = ({ downMbit, halves }: WanLine): number => (halves ? (downMbit * 2) / 3 : downMbit);
 
+/** In round trips. In a deeper queue, every BBR stream yields to CUBIC. */
+const DEEPEST_FAIR_QUEUE = 3;
+
+export const hasDeepQueue = ({ queueMs, roundTripMs }: WanLine): boolean => queueMs > DEEPEST_FAIR_QUEUE * roundTripMs;
+
 /** With random loss or a queue shorter than one round trip, CUBIC does not fill the path even without competition. */
 export const suitsNeighbour = ({ lossPercent, queueMs, roundTripMs }: WanLine): boolean =>
   lossPercent === 0 && queueMs >= roundTripMs;

@@ -1,5 +1,5 @@
 import { limited, type Row, row } from "../support/report.ts";
-import { meanMbitOf, nameOf } from "./lines.ts";
+import { hasDeepQueue, meanMbitOf, nameOf } from "./lines.ts";
 import type { LineResult, Measured } from "./ways.ts";
 
 /**
@@ -14,8 +14,6 @@ const MORE_LOSS_POINTS = 1;
 /** A share of the best baseline's rate. */
 const LEAST_RATE = { usual: 0.95, ifCallGains: 0.85, limit: 0.8 } as const;
 const LEAST_SHARE = 0.2;
-/** In round trips. In a deeper queue, every BBR stream yields to CUBIC. */
-const DEEPEST_FAIR_QUEUE = 3;
 
 export function targetsOf(result: LineResult): Row[] {
   const { arctic, bbr, "arctic-20": twenty } = result.byWay;
@@ -71,7 +69,7 @@ function neighbourTargets({ line, byWay }: LineResult): Row[] {
     row(name, "Mbit/s", mbit, "link rate", meanMbitOf(line), { atLeast: LEAST_SHARE, limit: "none" });
   const left = share("the competing download's rate", ours.neighbourMbit);
   const name = "one download with a competing download";
-  if (line.queueMs <= DEEPEST_FAIR_QUEUE * line.roundTripMs) return [left, share(name, ours.mbit)];
+  if (!hasDeepQueue(line)) return [left, share(name, ours.mbit)];
   if (bbr === undefined) return [left];
   return [left, row(name, "Mbit/s", ours.mbit ?? NONE, "stock BBR", bbr.mbit ?? NONE, { atLeast: 0.8 })];
 }

@@ -3,7 +3,8 @@ import { type CallQuality, qualityOf } from "../../examples/quickstart/lines/cal
 import { call, download, mbitOf, PORT, requestMs } from "../dataplane/traffic.ts";
 import { attempt } from "../support/side-by-side.ts";
 import { startKcptun } from "./kcptun.ts";
-import { nameOf, suitsNeighbour, type WanLine } from "./lines.ts";
+import { hasDeepQueue, nameOf, suitsNeighbour, type WanLine } from "./lines.ts";
+import { medianResult } from "./medians.ts";
 import { GATEWAYS, SERVERS, setBuffers, type WanTestbed } from "./testbed.ts";
 
 /** The contenders that load a path, and the measurements taken meanwhile. */
@@ -53,6 +54,8 @@ const LINE_MBIT_PER_CALL = 10;
 const MOST_CALLS = 5;
 const IDLE_S = 3;
 const REQUEST_BYTES = 1_000;
+/** In a deep queue, a share depends on which download loses packets first, so one trial cannot decide a limit. */
+const DEEP_QUEUE_TRIALS = 5;
 
 export const WAYS = {
   idle: async ({ testbed, calls }) => ({ call: qualityOf(await call(testbed.world, SERVERS.arctic, IDLE_S, calls)) }),
@@ -103,6 +106,15 @@ async function besideCall(trial: Trial, server: string, callee: string, streams 
 }
 
 async function besideNeighbour(trial: Trial, server: string): Promise<Measured> {
+  const shares = [await compete(trial, server)];
+  while (hasDeepQueue(trial.line) && shares.length < DEEP_QUEUE_TRIALS) {
+    await untilQuiet(trial);
+    shares.push(await compete(trial, server));
+  }
+  return medianResult(shares);
+}
+
+async function compete(trial: Trial, server: string): Promise<Measured> {
   const [mbit, neighbourMbit] = await Promise.all([rateOf(trial, server), rateOf(trial, SERVERS.cubic), halve(trial)]);
   return { mbit, neighbourMbit };
 }
