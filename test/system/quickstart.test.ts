@@ -293,8 +293,9 @@ async function npmStart(wrapper: readonly string[]) {
   const home = mkdtempSync("/tmp/arctic-quickstart-home-");
   onTestFinished(() => rmSync(home, { recursive: true, force: true }));
   chmodSync(home, 0o1777);
-  // Only the private mount namespace has this /mnt.
-  const inMount = ["unshare", "--mount", "sh", "-ec", 'mount --bind "$0" /mnt; cd /mnt; exec "$@"', checkout];
+  // Only the private mount namespace has these mounts. The TUN device gets udev's mode, which a host without udev lacks.
+  const mounts = 'mount --bind "$0" /mnt; mount -t tmpfs tmpfs /dev/net; mknod -m 666 /dev/net/tun c 10 200';
+  const inMount = ["unshare", "--mount", "sh", "-ec", `${mounts}; cd /mnt; exec "$@"`, checkout];
   const user = ["env", "--ignore-environment", `PATH=${process.env.PATH}`, `HOME=${home}`, "ARCTIC_NO_INSTALL=1"];
   const npm = ["npm", "start", "--silent", "--", "--once", "--json", "--run-dir", join(home, "run")];
   const run = launch([...inMount, ...wrapper, ...user, ...npm]);
