@@ -1,6 +1,6 @@
 import type net from "node:net";
 import { CAREFUL_RESUME_TIMING } from "../../base/timing/pegasus.ts";
-import { TRANSFER_START_PRIORITY } from "../../plan/desired/names.ts";
+import { SMALL_FLOWS_PRIORITY, TRANSFER_START_PRIORITY } from "../../plan/desired/names.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { CarefulResume } from "./congestion/careful-resume.ts";
 import { DeliveryMeter } from "./congestion/delivery-meter.ts";
@@ -10,14 +10,17 @@ import { StaleEstimate } from "./congestion/stale-estimate.ts";
 import { limitRate, setPriority, withoutPacing } from "./socket.ts";
 import { measurePath, modelOf, type PathMeasure } from "./tcp-info.ts";
 
-/** Measures the rate of a link's path, and applies the corrections of congestion/ to the link's BBR. */
+/**
+ * Measures the rate of a link's path, applies the corrections of congestion/ to the link's BBR, and sets the socket
+ * priority by which loss repair selects the link's packets.
+ */
 
 /** A link with this much data in the kernel carries a transfer, and not just acknowledgements or requests. */
 const TRANSFER_BYTES = 32 * 1024;
 
 export class LinkPacing {
-  /** Whether the link carries bulk data. */
-  isBulk = true;
+  /** A link counts as bulk during its handshake, before its channel is known. */
+  #isBulk = true;
   readonly #socket: net.Socket;
   readonly #rate: PathRate;
   readonly #meter = new DeliveryMeter();
@@ -25,14 +28,20 @@ export class LinkPacing {
   readonly #rateLimit = new RateLimit();
   readonly #staleEstimate = new StaleEstimate();
   #limit: number | undefined;
-  /** Until when the link's packets are labelled for loss repair. */
-  #labelledUntilMs: number | undefined;
+  #priority = 0;
+  /** The end of the first round trip of the latest transfer. */
+  #startEndsAtMs = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(socket: net.Socket, rate: PathRate) {
     this.#socket = socket;
     this.#rate = rate;
     this.#resume = new CarefulResume(rate);
+  }
+
+  carrySmallFlows(): void {
+    this.#isBulk = false;
+    this.#setPriority(SMALL_FLOWS_PRIORITY);
   }
 
   /**
@@ -42,14 +51,14 @@ export class LinkPacing {
   adapt(path: PathMeasure, nowMs: number, writeBytes = 0): void {
     const delivery = this.#meter.read(path, nowMs);
     if (delivery !== undefined) this.#rate.note(delivery);
-    const hasRested = this.isBulk && writeBytes > 0 && this.#resume.needsRestart(path, writeBytes, nowMs);
+    const hasRested = this.#isBulk && writeBytes > 0 && this.#resume.needsRestart(path, writeBytes, nowMs);
     if (hasRested) this.#resumeRate();
-    this.#labelStart(hasRested, path.leastRoundTripMs, nowMs);
-    const limit = this.isBulk ? this.#bulkLimit(path, nowMs) : this.#smallFlowsLimit(path, nowMs);
+    if (this.#isBulk) this.#labelStart(hasRested, path.leastRoundTripMs, nowMs);
+    const limit = this.#isBulk ? this.#bulkLimit(path, nowMs) : this.#smallFlowsLimit(path, nowMs);
     this.#setLimit(limit);
     clearTimeout(this.#timer);
     // A slow link writes too rarely to notice BBR's next probe, and acknowledgements follow a transfer's last write.
-    const isTransferring = this.isBulk && path.inFlightBytes + path.unsentBytes + writeBytes >= TRANSFER_BYTES;
+    const isTransferring = this.#isBulk && path.inFlightBytes + path.unsentBytes + writeBytes >= TRANSFER_BYTES;
     if (isTransferring || (limit !== undefined && path.unsentBytes > 0))
       this.#timer = setTimeout(() => this.#poll(), TIMERS.adaptLinkEveryMs).unref();
   }
@@ -68,11 +77,13 @@ export class LinkPacing {
 
   /** Labels the first round trip of a transfer. On a lossy path, repair/transfer-replay.ts sends it again. */
   #labelStart(hasRested: boolean, roundTripMs: number, nowMs: number): void {
-    const wasLabelled = this.#labelledUntilMs !== undefined;
-    if (hasRested && roundTripMs >= CAREFUL_RESUME_TIMING.replayFromMs) this.#labelledUntilMs = nowMs + roundTripMs;
-    else if (nowMs > (this.#labelledUntilMs ?? nowMs)) this.#labelledUntilMs = undefined;
-    const isLabelled = this.#labelledUntilMs !== undefined;
-    if (isLabelled !== wasLabelled) setPriority(this.#socket, isLabelled ? TRANSFER_START_PRIORITY : 0);
+    if (hasRested && roundTripMs >= CAREFUL_RESUME_TIMING.replayFromMs) this.#startEndsAtMs = nowMs + roundTripMs;
+    this.#setPriority(nowMs <= this.#startEndsAtMs ? TRANSFER_START_PRIORITY : 0);
+  }
+
+  #setPriority(priority: number): void {
+    if (priority !== this.#priority) setPriority(this.#socket, priority);
+    this.#priority = priority;
   }
 
   #poll(): void {

@@ -2,7 +2,6 @@ import type { TLSSocket } from "node:tls";
 import { SHORTEST_PATH_MS, TLS_LINK_TIMING } from "../../base/timing/pegasus.ts";
 import { capabilitiesOf, LINK_VERSIONS, type LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import type { LinkSample } from "../../plan/contract/loss-repair.ts";
-import { SMALL_FLOWS_PRIORITY } from "../../plan/desired/names.ts";
 import type { PeerLink, Receiver } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { ProtocolError } from "../frames/frame.ts";
@@ -14,7 +13,7 @@ import { LinkPacing } from "./link-pacing.ts";
 import { TrafficCounter } from "./link-traffic.ts";
 import { fdOf, readInto } from "./node-internals.ts";
 import { pathRateOf } from "./path-rates.ts";
-import { limitUnsent, setPriority, tuneLinkSocket, withoutPacing } from "./socket.ts";
+import { limitUnsent, tuneLinkSocket, withoutPacing } from "./socket.ts";
 import type { SocketKeepalive } from "./socket-keepalive.ts";
 import { measurePath, type PathMeasure } from "./tcp-info.ts";
 
@@ -141,8 +140,7 @@ export class TlsLink implements PeerLink {
 
   carrySmallFlows(): void {
     this.#bursts = new BurstAllowance();
-    if (this.#pacing !== undefined) this.#pacing.isBulk = false;
-    setPriority(this.#socket, SMALL_FLOWS_PRIORITY);
+    this.#pacing?.carrySmallFlows();
   }
 
   yieldToInteractive(): void {
