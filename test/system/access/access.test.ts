@@ -40,6 +40,7 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     [`${ends} tcp/${port}`]: seen,
     [`${ends} udp/${port}`]: seen,
   });
+  const ping = (address: string) => world.inside("client", "sh", "-c", `ping -nq -c 1 -W 1 ${address} || true`);
 
   beforeAll(async () => {
     world = await makeCrossedWorld();
@@ -99,6 +100,33 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
       await staying.end("SIGKILL");
     },
   );
+
+  test.each([
+    ["an IPv4 network", undefined, "10.71.3.77/24", "10.71.3.77"],
+    ["an IPv6 network", undefined, "fd71:3::77/64", "fd71:3::77"],
+    ["a mapped network", "10.203.3.0/24", "10.71.3.78/24", "10.203.3.78"],
+  ])("an address that moves to the gateway of %s answers ping without a new plan", async (_, as, cidr, seen) => {
+    const networks = NETWORKS.map((one) => (one.name === "hq" && as !== undefined ? { ...one, as } : one));
+    await gateways.apply(networks, MESH, { pingsGateways: true });
+    const move = (verb: string) => world.inside("b", "ip", "address", verb, cidr, "dev", "lan0");
+    await move("add");
+    try {
+      await expect.poll(() => ping(seen)).toContain(" 1 received");
+    } finally {
+      await move("delete");
+    }
+  });
+
+  test("ping to a network opens neither its broadcast address, nor the gateway's addresses outside a rule", async () => {
+    await world.inside("b", "sysctl", "net.ipv4.icmp_echo_ignore_broadcasts=0");
+    await gateways.apply(NETWORKS, MESH, { pingsGateways: true });
+    await expect.poll(() => ping("10.71.3.1")).toContain(" 1 received");
+    expect(await ping("10.71.3.255")).toContain(" 0 received");
+    const rules = [rule("office", "10.71.3.128/25", "icmp"), rule("all", "hq", "tcp,udp")];
+    await gateways.apply(NETWORKS, rules, { pingsGateways: true });
+    await expect.poll(() => ping("10.71.3.200")).toContain(" 1 received");
+    expect(await ping("10.71.3.1")).toContain(" 0 received");
+  });
 
   test("a flow between fixed ports that has lost its rule goes on under a rule for the other direction", async () => {
     const kept = [rule("all", "all", "tcp")];

@@ -25,6 +25,8 @@ interface ApplyOptions {
   /** The hosts that get the new plan. The other hosts keep their current plans. */
   readonly only?: readonly Gateway[];
   readonly services?: Partial<Record<Gateway, readonly PlanService[]>>;
+  /** Whether a rule that allows ping to a network includes its gateways, as in a new cluster. */
+  readonly pingsGateways?: boolean;
 }
 
 /** @param addresses the address at which one host reaches another, keyed by both names: `ab` is for a to reach b. */
@@ -37,12 +39,12 @@ export async function startGateways(world: World, addresses: Readonly<Record<str
     ALL.map(async (host) => ({ client: cluster.dataplane(host), identity: await cluster.dataplane(host).identity() })),
   );
   const at = (host: Gateway) => started[ALL.indexOf(host)] as (typeof started)[number];
-  const applyAt = async (host: Gateway, access: Access, more: readonly PlanService[]) => {
+  const applyAt = async (host: Gateway, access: Access, more: readonly PlanService[], pingsGateways: boolean) => {
     const others = ALL.filter((other) => addresses[host + other] !== undefined);
     const peers = others.map((other) =>
       planPeer(PEERS[other], other, [addresses[host + other] ?? ""], at(other).identity),
     );
-    const derived = planFromAccess(access, PEERS[host]);
+    const derived = planFromAccess(access, PEERS[host], undefined, [], { pingsGateways });
     const services = derived.services.filter(({ peer_id }) => peers.some((peer) => peer.peer_id === peer_id));
     await at(host).client.apply({
       ...planOf(PEERS[host], peers, [...services, ...more]),
@@ -52,9 +54,9 @@ export async function startGateways(world: World, addresses: Readonly<Record<str
   return {
     client: (host) => at(host).client,
     process: (host) => cluster.process(host, "arctic-dataplane"),
-    apply: async (networks, rules, { only, services = {} } = {}) => {
+    apply: async (networks, rules, { only, services = {}, pingsGateways = false } = {}) => {
       const access = new Access(networks, rules);
-      await Promise.all((only ?? ALL).map((host) => applyAt(host, access, services[host] ?? [])));
+      await Promise.all((only ?? ALL).map((host) => applyAt(host, access, services[host] ?? [], pingsGateways)));
       if (only === undefined) await Promise.all(started.map(({ client }) => untilActive(client)));
     },
     close: () => cluster.close(),

@@ -252,7 +252,8 @@ function checkDestination(
     if (isOpen) return undefined;
     const cluster_port = host.clusterPorts?.includes(flow.port ?? 0) ? String(flow.port) : "";
     const seen = { ...flow, destination: atOtherSites(table, real.destination) };
-    const isOpenedByRule = hostRules && table.hostRules?.some((rule) => isMatch(rule, seen));
+    const isOpenedByRule =
+      hostRules && !host.isBroadcast?.(real.destination) && table.hostRules?.some((rule) => isMatch(rule, seen));
     if (!isOpenedByRule && !(isIntoNetwork && host.portForwards.includes(text(destination))))
       return hostRules && table.rulesFor(seen).length > 0
         ? fault("gateway_not_named", suggestedRule(seen))

@@ -6,6 +6,8 @@ import type { ExitPolicy } from "./plan.ts";
 export interface HostFacts {
   /** Whether the address is the host's own, or the broadcast address of one of its interfaces. */
   isHostAddress(address: IpAddress): boolean;
+  /** Whether the address is the broadcast address of one of the host's interfaces. */
+  isBroadcast?(address: IpAddress): boolean;
   /** Whether the address belongs to a network that the host is connected to. */
   isNeighbour(address: IpAddress): boolean;
   readonly connected: Prefixes;
@@ -28,11 +30,11 @@ export function hostFactsOf(
   const broadcasts = networks
     .filter(({ family, prefix }) => family === 4 && prefix < 31)
     .map(({ family, network, prefix }) => ({ family, value: network | ((1n << BigInt(32 - prefix)) - 1n) }));
-  const addresses = cidrs.flatMap((cidr) => parseAddress(cidr.replace(/\/.*/, "")) ?? []);
-  const own = new Set([...addresses, ...broadcasts].map(formatAddress));
+  const own = new Set([...unicastAddressesOf({ links }), ...broadcasts].map(formatAddress));
   const connected = new Prefixes(networks);
   return {
     isHostAddress: (one) => own.has(formatAddress(one)),
+    isBroadcast: (one) => broadcasts.some(({ family, value }) => family === one.family && value === one.value),
     isNeighbour: (one) => connected.longestAround(single(one)) !== undefined,
     connected,
     portForwards: report.port_forwards ?? [],
@@ -40,4 +42,9 @@ export function hostFactsOf(
     lans: new Prefixes(lans.flatMap((cidr) => networkOf(cidr) ?? [])),
     refusals: faults.filter(({ code }) => code === "no_route" || code === "no_namespace"),
   };
+}
+
+/** Returns the addresses of the host's interfaces. */
+export function unicastAddressesOf({ links }: Pick<SiteReport, "links">): IpAddress[] {
+  return links.flatMap(({ addresses }) => addresses).flatMap((cidr) => parseAddress(cidr.replace(/\/.*/, "")) ?? []);
 }

@@ -1,6 +1,8 @@
 import type { Match } from "@arctic/core/match";
 import { contains, overlaps, without } from "@arctic/core/match";
-import { type Cidr, formatCidr, moved, outermost, parseCidr } from "../../base/addresses/cidr.ts";
+import { type Cidr, formatCidr, moved, outermost, parseCidr, single } from "../../base/addresses/cidr.ts";
+import type { SiteReport } from "./gateway-report.ts";
+import { unicastAddressesOf } from "./host-facts.ts";
 import type { ExitPolicy } from "./plan.ts";
 import type { AllowedMatch, RouteTable } from "./route-table.ts";
 
@@ -81,14 +83,18 @@ export interface HostAccess extends ExitPolicy {
   readonly opened?: readonly Match[];
 }
 
-export function withHostRules(table: RouteTable, policy: ExitPolicy): HostAccess {
+/** A rule opens only the addresses that the host's interfaces have now, even if it covers a whole network. */
+export function withHostRules(table: RouteTable, policy: ExitPolicy, site: Pick<SiteReport, "links">): HostAccess {
   const { hostRules = [] } = table;
   if (!policy.hostRules || hostRules.length === 0) return policy;
   const allowed = policy.allow.flatMap((text) => parseCidr(text) ?? []);
-  const isAllowed = (address: Cidr) => allowed.length === 0 || allowed.some((one) => contains(one, address));
+  const isIn = (networks: readonly Cidr[], address: Cidr) => networks.some((one) => contains(one, address));
+  const addresses = withMapped(table, unicastAddressesOf(site).map(single)).filter(
+    (address) => allowed.length === 0 || isIn(allowed, address),
+  );
   const opened = hostRules.map((rule) => ({
     ...rule,
-    destinations: eitherForm(table, rule.destinations.filter(isAllowed).map(formatCidr)),
+    destinations: eitherForm(table, addresses.filter((address) => isIn(rule.destinations, address)).map(formatCidr)),
   }));
   return { ...policy, opened };
 }

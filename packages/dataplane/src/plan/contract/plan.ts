@@ -125,7 +125,7 @@ const planAccess = z.strictObject({
         .optional(),
       /** If present, the matching TCP passes through the tunnel unchanged. */
       proxy: z.literal(false).optional(),
-      /** If present, the destinations are this host's own addresses. The match opens them for traffic that another match allows. */
+      /** If present, the match opens this host's own addresses among its destinations, for traffic that another match allows. */
       opens_host: z.literal(true).optional(),
       /** From this instant on, the data plane leaves the match out, even if no agent runs. */
       expires_at: z.iso.datetime().optional(),

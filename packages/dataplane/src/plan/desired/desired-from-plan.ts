@@ -207,12 +207,12 @@ function rulesetFrom(
       ...connectedNetworksOf(hostInfo.links).map(({ network }) => network),
       ...table.networks.map(({ real }) => real),
     ],
-    exitPolicy: withHostRules(table, inBothForms(table, config.exitPolicy)),
+    exitPolicy: withHostRules(table, inBothForms(table, config.exitPolicy), site),
     access: plan.access !== undefined || table.legs.some(joinsNetworks) ? accessOf(table, site) : undefined,
     ruleMarks: marksWhere(joinsNetworks),
     mapped: config.hasInnerNamespace ? table.mapped : [],
     mappingMarks: marksWhere((leg) => table.mappingLegs.has(leg)),
-    deviceMapping: deviceMappingOf(table, config),
+    deviceMapping: deviceMappingOf(table, site, config),
     denialLogGroup: config.denialLogGroup,
     capturePort: config.capturePort,
     packetLogGroup: config.packetLogGroup,
@@ -239,11 +239,20 @@ function accessOf(table: RouteTable, { links, lans, port_forwards }: DesiredKern
   };
 }
 
-function deviceMappingOf(table: RouteTable, { exitPolicy }: HostConfig): DeviceMapping | undefined {
+function deviceMappingOf(
+  table: RouteTable,
+  site: DesiredKernel["site"],
+  { exitPolicy }: HostConfig,
+): DeviceMapping | undefined {
   const { devices, mappedForDevices: networks } = table;
   if (networks.length === 0) return undefined;
   const masqueraded = withMapped(table, parsed(table.access?.devices?.masqueraded ?? []));
-  return { devices, networks, masqueraded, exitPolicy: withHostRules(table, policyWithinSite(table, exitPolicy)) };
+  return {
+    devices,
+    networks,
+    masqueraded,
+    exitPolicy: withHostRules(table, policyWithinSite(table, exitPolicy), site),
+  };
 }
 
 const parsed = (texts: readonly string[]): Cidr[] => texts.flatMap((text) => parseCidr(text) ?? []);

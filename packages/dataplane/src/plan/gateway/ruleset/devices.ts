@@ -134,7 +134,7 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
       "ct direction reply ct state related accept",
       // The gateway's own programs get their address from `own_source`.
       ...sets.conditionsOf(rules, AS_ANSWERED).map((condition) => `ct direction reply ${condition} accept`),
-      ...allowedHostMatches(withHostRules(table, policy)).map((match) => `${match} jump device_rules`),
+      ...allowedHostMatches(withHostRules(table, policy, site)).map((match) => `${match} jump device_rules`),
       "goto device_denied",
     ]),
     { name: "device_own_rules", rules: ["jump device_rules", "drop"] },
