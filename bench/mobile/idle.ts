@@ -4,7 +4,7 @@ import { formCluster } from "../../test/system/networks/cluster.ts";
 import type { Setup } from "../../test/system/networks/model/layout.ts";
 import { placesOf, type Sites, wireUp } from "../../test/system/networks/sites.ts";
 import type { Open } from "../dataplane/testbeds.ts";
-import { figure, limited } from "../support/report.ts";
+import { figure, limited, verdictSuffix } from "../support/report.ts";
 import type { Flags } from "./flags.ts";
 import { captionedTable, type PartResult, Runs } from "./runs.ts";
 
@@ -70,10 +70,10 @@ export async function startIdleSites(open: Open, flags: Flags): Promise<() => Pr
     const targets = branches.map(({ name, maxMb }) =>
       limited(`monthly traffic of ${name}`, "MB", runs.median(name, "mb"), maxMb),
     );
-    const body = branches.map(({ name, title, maxMb }, at) => [
-      title,
-      runs.cell(name, "mb"),
-      `${figure(maxMb)}${targets[at]?.ok ? "" : ", missed"}`,
+    const body = targets.map((one, at) => [
+      branches[at]?.title ?? "",
+      figure(one.value),
+      `goal ${figure(one.rival_value)}${verdictSuffix(one)}`,
     ]);
     const head = ["an idle site with one peer", "MB a month", "target"];
     return { targets, tables: captionedTable("The traffic on the uplink, scaled to 30 days.", head, body) };

@@ -2,7 +2,7 @@ import type { Open } from "../dataplane/testbeds.ts";
 import { download, mbitOf, upload } from "../dataplane/traffic.ts";
 import { waitsOf } from "../office/measure.ts";
 import { type OfficeTestbed, serverOf } from "../office/testbeds.ts";
-import { figure, type Row, row } from "../support/report.ts";
+import { figure, type Row, row, verdictSuffix } from "../support/report.ts";
 import { sideBySide } from "../support/side-by-side.ts";
 import { wanTestbed } from "../wan/testbed.ts";
 import type { Flags, Load, Way } from "./flags.ts";
@@ -26,6 +26,8 @@ const DEFAULT_SECONDS = 20;
 /** The call and the shell are measured from this second of the transfer on. */
 const WARM_UP_S = 2;
 const MIN_RATE_RATIO = 0.85;
+/** The limit for a round trip is this multiple of its goal. */
+const DELAY_LIMIT_FACTOR = 1.6;
 
 export async function measureLatency(open: Open, flags: Flags): Promise<PartResult> {
   const { latencyLines, loads = ["download", "upload"], ways = ["arctic", "bbr"], seconds = DEFAULT_SECONDS } = flags;
@@ -93,16 +95,17 @@ function targetsOf(runs: Runs<Figure>, line: LatencyLine, load: Load): Row[] {
   if (load === "none" || !runs.has(arctic) || !runs.has(bbr)) return [];
   const compare = (what: string, unit: string, name: Figure, target: Parameters<typeof row>[5]): Row =>
     row(`${line.name}, ${load}: ${what}`, unit, runs.median(arctic, name), "BBR", runs.median(bbr, name), target);
+  const delay = { atMost: line.maxDelayRatio, limit: Number((DELAY_LIMIT_FACTOR * line.maxDelayRatio).toFixed(2)) };
   return [
-    compare("call", "ms", "callMs", { atMost: line.maxDelayRatio, limit: 1.6 * line.maxDelayRatio }),
-    compare("shell", "ms", "shellMs", { atMost: line.maxDelayRatio, limit: 1.6 * line.maxDelayRatio }),
+    compare("call", "ms", "callMs", delay),
+    compare("shell", "ms", "shellMs", delay),
     compare("rate", "Mbit/s", "mbit", { atLeast: MIN_RATE_RATIO, limit: 0.7 }),
   ];
 }
 
 function comparisonTable(runs: Runs<Figure>, lines: readonly LatencyLine[], loads: readonly Load[]): string[] {
-  const cellOf = ({ value, rival_value, ratio, ok }: Row): string =>
-    `${figure(value)} / ${figure(rival_value)} / ${ratio.toFixed(2)}${ok ? "" : ", missed"}`;
+  const cellOf = (one: Row): string =>
+    `${figure(one.value)} / ${figure(one.rival_value)} / ${one.ratio.toFixed(2)}${verdictSuffix(one)}`;
   const body = lines.flatMap((line) =>
     loads.flatMap((load) => {
       const cells = targetsOf(runs, line, load).map(cellOf);

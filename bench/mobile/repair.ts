@@ -2,7 +2,7 @@ import { qualityOf } from "../../examples/quickstart/lines/call.ts";
 import { BUILT, type Open } from "../dataplane/testbeds.ts";
 import { call } from "../dataplane/traffic.ts";
 import type { OfficeTestbed } from "../office/testbeds.ts";
-import { limited, type Row } from "../support/report.ts";
+import { limited, type Row, verdictSuffix } from "../support/report.ts";
 import { sideBySide } from "../support/side-by-side.ts";
 import { SERVERS, wanTestbed } from "../wan/testbed.ts";
 import type { Flags } from "./flags.ts";
@@ -86,7 +86,7 @@ function targetOf(runs: Runs<Figure>, line: NamedLine, flow: Flow): Row {
 function comparisonTable(runs: Runs<Figure>, lines: readonly NamedLine[]): string[] {
   const cellOf = (line: NamedLine, flow: Flow): string => {
     const losses = SETTINGS.map((setting) => runs.cell(trialName(line, setting), flow));
-    return `${losses.join(" / ")}${targetOf(runs, line, flow).ok ? "" : ", missed"}`;
+    return `${losses.join(" / ")}${verdictSuffix(targetOf(runs, line, flow))}`;
   };
   const head = ["uplink", ...FLOWS.map((flow) => `${flow} lost with / without repair, %`)];
   const body = lines.map((line) => [`\`${line.name}\``, ...FLOWS.map((flow) => cellOf(line, flow))]);

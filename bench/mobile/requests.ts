@@ -2,7 +2,7 @@ import type { Open } from "../dataplane/testbeds.ts";
 import { measure } from "../office/measure.ts";
 import type { OfficeTestbed } from "../office/testbeds.ts";
 import { type Beside, isPlain, WAY_TITLES } from "../office/trials.ts";
-import { figure, limited, type Row, row } from "../support/report.ts";
+import { figure, limited, type Row, row, verdictSuffix } from "../support/report.ts";
 import { parseLine } from "../wan/lines.ts";
 import { plainTestbed, wanTestbed } from "../wan/testbed.ts";
 import type { Flags, Way } from "./flags.ts";
@@ -24,6 +24,8 @@ const LINE = parseLine("100,1,50,100");
 const DEFAULT_SECONDS = 8;
 const WARM_UP_S = 5;
 const MAX_WAIT = { ratio: 1.1, addedMs: 3 };
+/** Without loss repair in both directions, more than one request in a hundred waits for a retransmission. */
+const MAX_P99_RATIO = 0.6;
 const MAX_CPU_RATIO = 0.5;
 
 export async function measureRequests(open: Open, flags: Flags): Promise<PartResult> {
@@ -51,7 +53,7 @@ export async function measureRequests(open: Open, flags: Flags): Promise<PartRes
       }
   await Promise.all(contenders.map(({ testbed }) => testbed.destroy()));
   return {
-    targets: [...besides.flatMap((beside) => waitTarget(runs, beside)), ...cpuTarget(runs)],
+    targets: [...besides.flatMap((beside) => waitTarget(runs, beside)), ...tailTarget(runs), ...cpuTarget(runs)],
     tables: [
       ...comparisonTable(runs, besides),
       ...runs.table("Each trial of the 40 connections. During a download, the CPU time includes that of the download."),
@@ -81,13 +83,26 @@ async function measureTrial(
   };
 }
 
-function waitTarget(runs: Runs<Figure>, beside: Beside): Row[] {
-  const arctic = trialName(beside, "arctic");
+/** Returns the lower figure of CUBIC and BBR, or undefined if a trial for the comparison has not run. */
+function bestBaselineMs(runs: Runs<Figure>, beside: Beside, name: Figure): number | undefined {
   const rivals = [trialName(beside, "bbr"), trialName(beside, "cubic")].filter((trial) => runs.has(trial));
-  if (!runs.has(arctic) || rivals.length === 0) return [];
-  const bestMs = Math.min(...rivals.map((trial) => runs.median(trial, "meanMs")));
-  const limitMs = bestMs * MAX_WAIT.ratio + MAX_WAIT.addedMs;
-  return [limited(`${situationName(beside)}: mean response time`, "ms", runs.median(arctic, "meanMs"), limitMs)];
+  if (!runs.has(trialName(beside, "arctic")) || rivals.length === 0) return undefined;
+  return Math.min(...rivals.map((trial) => runs.median(trial, name)));
+}
+
+function waitTarget(runs: Runs<Figure>, beside: Beside): Row[] {
+  const bestMs = bestBaselineMs(runs, beside, "meanMs");
+  if (bestMs === undefined) return [];
+  const meanMs = runs.median(trialName(beside, "arctic"), "meanMs");
+  const goalMs = bestMs * MAX_WAIT.ratio + MAX_WAIT.addedMs;
+  return [limited(`${situationName(beside)}: mean response time`, "ms", meanMs, goalMs)];
+}
+
+function tailTarget(runs: Runs<Figure>): Row[] {
+  const bestMs = bestBaselineMs(runs, "none", "p99Ms");
+  if (bestMs === undefined) return [];
+  const p99Ms = runs.median(trialName("none", "arctic"), "p99Ms");
+  return [row(`${situationName("none")}: p99`, "ms", p99Ms, "plain routing", bestMs, { atMost: MAX_P99_RATIO })];
 }
 
 function cpuTarget(runs: Runs<Figure>): Row[] {
@@ -109,12 +124,16 @@ function comparisonTable(runs: Runs<Figure>, besides: readonly Beside[]): string
       const hasFigures = runs.has(trial) && !(isPlain(way) && names.includes("cpuUs"));
       return hasFigures ? names.map((name) => runs.cell(trial, name)).join(" / ") : "";
     });
-  const waitRow = (title: string, beside: Beside): string[] => [
-    `${title}: mean wait / p99, ms`,
-    ...cellsOf(beside, "meanMs", "p99Ms"),
-    ...waitTarget(runs, beside).map(({ rival_value, ok }) => `${figure(rival_value)}${ok ? "" : ", missed"}`),
-  ];
-  const cpuVerdict = cpuTarget(runs).map(({ ratio, ok }) => `half${ok ? "" : ", missed"}: ${ratio.toFixed(2)}`);
+  const waitRow = (title: string, beside: Beside): string[] => {
+    const verdicts = [
+      ...waitTarget(runs, beside).map((one) => `goal ${figure(one.rival_value)}${verdictSuffix(one)}`),
+      ...(beside === "none" ? tailTarget(runs) : []).map(
+        (one) => `limit ${figure(MAX_P99_RATIO * one.rival_value)}${verdictSuffix(one)}`,
+      ),
+    ];
+    return [`${title}: mean wait / p99, ms`, ...cellsOf(beside, "meanMs", "p99Ms"), verdicts.join(" / ")];
+  };
+  const cpuVerdict = cpuTarget(runs).map((one) => `ratio ${one.ratio.toFixed(2)}${verdictSuffix(one)}`);
   const body = [
     waitRow("alone", "none"),
     waitRow("during a download", "download"),

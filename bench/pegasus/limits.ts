@@ -3,7 +3,7 @@ import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { BUILT, NODE } from "../dataplane/testbeds.ts";
-import { figure, limited, markdownTable, type Row, report, row, tableOf } from "../support/report.ts";
+import { limited, type Row, report, row, tableOf } from "../support/report.ts";
 
 /**
  * Measures how closely TCP, UDP and both together follow a service's bandwidth limit over ten seconds, in each
@@ -67,13 +67,13 @@ async function rowsAt(pair: Pair, mbps: number): Promise<Row[]> {
 }
 
 function summaryTable(rows: readonly Row[]): string {
-  const body = [TCP, UDP, BOTH].flatMap(({ name }) => {
-    const ofLoad = rows.filter((one) => one.name.startsWith(`${name} at `));
-    if (ofLoad.length === 0) return [];
-    const largest = Math.max(...ofLoad.map(({ value }) => value));
-    return [[name, `${figure(largest)} %`, `${OFF_AT_MOST} %${ofLoad.every(({ ok }) => ok) ? "" : ", missed"}`]];
+  const largest = [TCP, UDP, BOTH].flatMap(({ name }) => {
+    const deviations = rows.filter((one) => one.name.startsWith(`${name} at `)).map(({ value }) => value);
+    return deviations.length === 0
+      ? []
+      : limited(`${name}: largest deviation`, "%", Math.max(...deviations), OFF_AT_MOST);
   });
-  return markdownTable(["measurement", "largest deviation", "target"], body);
+  return tableOf(largest);
 }
 
 const pair = await startPair(["--workers", "2"], BUILT);

@@ -3,7 +3,7 @@ import { fileURLToPath } from "node:url";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { namespaceNamed, pidsOf, residentMb } from "../dataplane/load.ts";
 import { arcticTestbed, ECHO_PORT, NODE, program, type Testbed, withTestbeds } from "../dataplane/testbeds.ts";
-import { figure, limited, markdownTable, median, type Row, report, row, tableOf } from "../support/report.ts";
+import { limited, median, type Row, report, row } from "../support/report.ts";
 
 /**
  * Checks that the data plane's memory does not grow during minutes of mixed load: bulk, new and idle connections, and
@@ -60,8 +60,7 @@ await withTestbeds(async (open) => {
   }
   await load;
   const growths = NAMES.map((name) => growth(name, samples));
-  const failures = limited("failed rounds", "", failed, 0);
-  report([...growths, failures], `${growthTable(growths)}\n\n${tableOf([failures])}`);
+  report([...growths, limited("failed rounds", "", failed, 0)]);
 });
 
 function memoryOf(world: Testbed["world"]): Record<Process, number> {
@@ -81,15 +80,4 @@ function growth(name: Process, samples: readonly Record<Process, number>[]): Row
   const before = middle(third, 2 * third);
   const last = middle(2 * third, samples.length);
   return row(name, "MB", last, "second third", before, { atMost: GROWTH_AT_MOST });
-}
-
-function growthTable(growths: readonly Row[]): string {
-  const body = growths.map(({ name, value, rival_value, ratio, ok }) => [
-    name,
-    `${figure(value)} MB`,
-    `${figure(rival_value)} MB`,
-    ratio.toFixed(2),
-    `${GROWTH_AT_MOST}${ok ? "" : ", missed"}`,
-  ]);
-  return markdownTable(["measurement", "last third", "second third", "ratio", "target"], body);
 }

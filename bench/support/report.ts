@@ -79,6 +79,12 @@ function targetText(target: string, isMet: boolean, limit: Row["limit"]): string
   return [...goal, `limit ${limit.text}${limit.holds ? "" : ", broken"}`].join("; ");
 }
 
+/** Returns the suffix for a cell of a compact table, which has no column for the target. */
+export function verdictSuffix({ ok, limit }: Row): string {
+  if (limit?.holds === false) return ", broken";
+  return ok ? "" : ", missed";
+}
+
 /** Counts the targets that are met, and lists the missed targets. */
 export function summaryOf(targets: readonly Row[]): string[] {
   const missed = targets.filter(({ ok }) => !ok);

@@ -63,7 +63,7 @@ async function measure(line: WanLine): Promise<Result> {
 function targetsOf({ line, byWay }: Result): Row[] {
   const figureOf = (way: Way, name: string): number => byWay.get(way)?.get(name) ?? Number.NaN;
   const ofFile = (name: string, goal: number): Row =>
-    limited(`${nameOf(line)}: ${name}`, "× the limit", figureOf("arctic", name), goal);
+    limited(`${nameOf(line)}: ${name}`, "× the physical limit", figureOf("arctic", name), goal);
   const isClean = line.lossPercent === 0;
   const files = sizes.megabytes
     .filter((megabytes) => megabytes >= 1 && cases.includes("files"))
