@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { countMarkedTables, withRecordedTables } from "./support/bench-page.mjs";
+import { countMarkedTables, measuredVersion, withRecordedTables } from "./support/bench-page.mjs";
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
 import { Failure, main, step } from "./support/progress.mjs";
@@ -48,7 +48,7 @@ await main(async () => {
   const text = Buffer.concat(output).toString();
   process.stdout.write(text);
   if (page === undefined) return code;
-  writeFileSync(page, withRecordedTables(readFileSync(page, "utf8"), mark, text));
+  writeFileSync(page, withRecordedTables(readFileSync(page, "utf8"), mark, text, measuredVersion()));
   await runPinnedNode(["bench/summary/generate.ts"]);
   return code;
 });
@@ -61,7 +61,9 @@ function lineOf(name) {
 function recordedPage(file, flags) {
   const page = file.replace(/main\.ts$/, "README.ts").replace(/\.ts$/, ".md");
   if (countMarkedTables(readFileSync(join(root, page), "utf8"), flags) > 0) return join(root, page);
-  throw new Failure(`${page} has no table for these flags. Use the flags in one of its marks "<!-- recorded … -->".`);
+  throw new Failure(
+    `${page} has no table for these flags. Use the flags in one of its marks "<!-- recorded with … -->".`,
+  );
 }
 
 function benches() {

@@ -36,7 +36,10 @@ function checks() {
       find: tool("dependency-cruiser/bin/dependency-cruiser.mjs", "packages", "--config"),
     },
     { message: "exports, commands, flags and routes of each release", find: program("scripts/released/main.mjs") },
-    { message: "the headline figures are the recorded ones", find: program("bench/summary/generate.ts", "--check") },
+    {
+      message: "the headline figures are this version's recorded figures",
+      find: program("bench/summary/generate.ts", "--check"),
+    },
     { message: "unused files, exports, dependencies (knip)", find: tool("knip/bin/knip.js") },
     ...packageNames.flatMap((name) => [
       {

@@ -39,7 +39,11 @@ export const PROJECTS: readonly Project[] = [
     include: ["test/simulation/**/*.test.ts", "test/revocation/*.test.ts", SIMULATED_LINES, MANY_NODES],
   },
   { name: "attacks", workload: "computing", include: ["test/attacks/**/*.test.ts", "test/fuzz/**/*.test.ts"] },
-  { name: "architecture", workload: "computing", include: ["test/architecture/**/*.test.ts"] },
+  {
+    name: "architecture",
+    workload: "computing",
+    include: ["test/architecture/**/*.test.ts", "bench/summary/*.test.ts"],
+  },
   {
     name: "contract",
     workload: "waiting",

@@ -1,12 +1,14 @@
 /** Writes the tables of RESULTS.md and the README, and the chart, from the benchmarks' pages. `--check` only compares them. */
-import { globSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { measuredVersion } from "../../scripts/support/bench-page.mjs";
 import { figure, markdownTable } from "../support/report.ts";
 import { chartOf } from "./chart.ts";
-import { readHeadlines, rowsOf } from "./headlines.ts";
+import { headlinesFrom, outdatedHeadlines } from "./headlines.ts";
+import { listPages, readTables } from "./pages.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
-const headlines = readHeadlines();
+const headlines = headlinesFrom(readTables);
 
 function headlineTable(folder: string): string {
   const rows = headlines.map(({ title, page, unit, figures: [ours, ...baselines] }) => [
@@ -18,16 +20,15 @@ function headlineTable(folder: string): string {
 }
 
 function missesTable(): string {
-  const pages = globSync(["*.md", "*/README.md"], { cwd: join(ROOT, "bench") }).sort();
-  const rows = pages.map((page) => {
+  const body = listPages().map((page) => {
+    const tables = readTables(page);
+    const rows = tables.flatMap((table) => table.rows);
     const count = (word: string) =>
-      rowsOf(page).filter((cells) => cells.get(word) || [...cells.values()].join().includes(`, ${word}`)).length;
-    return [`[${page.split(/[./]/)[0]}](${page})`, `${count("broken") || ""}`, `${count("missed") || ""}`];
+      rows.filter((cells) => cells.get(word) || [...cells.values()].join().includes(`, ${word}`)).length;
+    const versions = [...new Set(tables.map(({ version }) => version))].sort().join(" and ");
+    return [`[${page.split(/[./]/)[0]}](${page})`, versions, `${count("broken") || ""}`, `${count("missed") || ""}`];
   });
-  return markdownTable(
-    ["benchmark", "rows that break a limit", "rows that miss a goal"],
-    rows.filter(([, broken, missed]) => broken || missed),
-  );
+  return markdownTable(["benchmark", "measured with", "rows that break a limit", "rows that miss a goal"], body);
 }
 
 function update(path: string, change: (text: string) => string): void {
@@ -48,3 +49,8 @@ const withTables =
 update("bench/RESULTS.md", withTables(headlineTable(""), missesTable()));
 update("README.md", withTables(headlineTable("bench/")));
 update("docs/images/wan.svg", () => chartOf(headlines));
+
+for (const complaint of outdatedHeadlines(headlines, measuredVersion())) {
+  process.stdout.write(`${complaint}\n`);
+  process.exitCode = 1;
+}

@@ -1,6 +1,5 @@
 /** The figures that users feel. Each is read from a table of medians on a benchmark's page. */
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import type { RecordedTable } from "../../scripts/support/bench-page.mjs";
 
 interface Source {
   readonly title: string;
@@ -14,6 +13,8 @@ interface Source {
 }
 
 export interface Headline extends Omit<Source, "row" | "places"> {
+  /** The version of Arctic that was measured. */
+  readonly version: string;
   readonly figures: readonly { readonly name: string; readonly value: number }[];
 }
 
@@ -86,29 +87,26 @@ const SOURCES: readonly Source[] = [
   },
 ];
 
-export function readHeadlines(): Headline[] {
+/** @param tablesOf returns the recorded tables of a page. */
+export function headlinesFrom(tablesOf: (page: string) => readonly RecordedTable[]): Headline[] {
   return SOURCES.map(({ row, places, ...source }) => {
-    const cells = rowsOf(source.page).find((one) => row.every((text, at) => [...one.values()][at] === text));
+    const rows = tablesOf(source.page).flatMap(({ version, rows }) => rows.map((cells) => ({ version, cells })));
+    const found = rows.find(({ cells }) => row.every((text, at) => [...cells.values()][at] === text));
     const figures = Object.entries(places).map(([name, [column, number]]) => {
-      const text = cells?.get(column)?.match(/\d+(,\d{3})*(\.\d+)?/g)?.[number];
+      const text = found?.cells.get(column)?.match(/\d+(,\d{3})*(\.\d+)?/g)?.[number];
       if (text === undefined)
         throw new Error(`bench/${source.page} has no figure of ${name} for "${row.join(" ")}": record it again`);
       return { name, value: Number(text.replaceAll(",", "")) };
     });
-    return { ...source, figures };
+    return { ...source, version: found?.version ?? "", figures };
   });
 }
 
-/** The rows of a page's recorded tables, each with its cells by column. */
-export function rowsOf(page: string): Map<string, string>[] {
-  const text = readFileSync(join(import.meta.dirname, "..", page), "utf8");
-  const cellsOf = (line: string) =>
-    line
-      .split("|")
-      .slice(1, -1)
-      .map((cell) => cell.trim());
-  return [...text.matchAll(/<!-- recorded.* -->\n\n((?:\|.*\n)+)/g)].flatMap(([, table = ""]) => {
-    const [head = [], , ...body] = table.trim().split("\n").map(cellsOf);
-    return body.map((cells) => new Map(head.map((column, at) => [column, cells[at] ?? ""])));
-  });
+/** Returns a complaint about each headline that was measured with another version than `version`. */
+export function outdatedHeadlines(headlines: readonly Headline[], version: string): string[] {
+  return headlines
+    .filter((one) => one.version !== version)
+    .map(
+      (one) => `"${one.title}" was measured with ${one.version}, not with ${version}. Record bench/${one.page} again.`,
+    );
 }
