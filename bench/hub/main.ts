@@ -25,6 +25,13 @@ const sites = numberFlag("sites", values.sites, 2);
 const seconds = numberFlag("seconds", values.seconds, 1);
 const LIMIT_MB = 1024;
 
+interface Load {
+  /** The share of a CPU that the hub used. */
+  readonly cpuPercent: number;
+  /** The datagrams that each host dropped because a socket's receive buffer was full. */
+  readonly overflows: { readonly hub: number; readonly server: number };
+}
+
 const say = (step: string) => process.stderr.write(`${Math.round(performance.now() / 1000)} s: ${step}\n`);
 
 /**
@@ -50,23 +57,33 @@ async function requests(processes: readonly BranchProcess[]) {
   return { failed, p99: times[Math.floor(times.length * 0.99)] ?? Number.NaN };
 }
 
-/** Returns a row with the failed requests of each protocol, and a row for each cause of TCP failures. */
-function failureRows(title: (protocol: Protocol) => string, failed: readonly Outcome[]): Row[] {
+/** Returns a row with the failed requests of each protocol, each followed by a row for each observed cause. */
+function failureRows(title: (protocol: Protocol) => string, failed: readonly Outcome[], { overflows }: Load): Row[] {
   const { TCP = [], UDP = [] } = Object.groupBy(failed, ({ protocol }) => protocol);
   const byCause = Map.groupBy(TCP, ({ failure }) => failure);
   return [
     limited(title("TCP"), "", TCP.length, 0),
     ...[...byCause].map(([cause, own]) => shown(`cause: ${cause}`, "", own.length)),
     limited(title("UDP"), "", UDP.length, 0),
+    ...Object.entries(overflows)
+      .filter(([, count]) => count > 0)
+      .map(([host, count]) => shown(`datagrams dropped by a full socket of the ${host}`, "", count)),
   ];
 }
 
-/** Returns the workload's result, and the share of a CPU that the hub used meanwhile. */
-async function withLoad<T>(star: Star, work: () => Promise<T>): Promise<[T, percent: number]> {
+/** Returns the workload's result, and the load that it caused. */
+async function withLoad<T>(star: Star, work: () => Promise<T>): Promise<[T, Load]> {
+  const hubOverflows = await star.udpOverflowsAt("hub");
+  const serverOverflows = await star.udpOverflowsAt("server");
   const before = processorSeconds(star.hubPids());
   const startedAt = performance.now();
   const result = await work();
-  return [result, ((processorSeconds(star.hubPids()) - before) * 100_000) / (performance.now() - startedAt)];
+  const cpuPercent = ((processorSeconds(star.hubPids()) - before) * 100_000) / (performance.now() - startedAt);
+  const overflows = {
+    hub: (await star.udpOverflowsAt("hub")) - hubOverflows,
+    server: (await star.udpOverflowsAt("server")) - serverOverflows,
+  };
+  return [result, { cpuPercent, overflows }];
 }
 
 async function measure(star: Star): Promise<Row[]> {
@@ -93,13 +110,17 @@ async function measure(star: Star): Promise<Row[]> {
   await star.killHub();
   const [restartS] = await Promise.all([reach(processes, 120_000), star.startHub()]);
   return [
-    shown("idle: CPU, with its agent", "% of a core", idle),
+    shown("idle: CPU, with its agent", "% of a core", idle.cpuPercent),
     shown("idle: resident memory", "MB", idleMb),
-    shown("one TCP and one UDP request a second from each site: CPU", "% of a core", busy),
-    ...failureRows((protocol) => `the same: failed ${protocol} requests`, [...before.failed, ...others.failed]),
-    ...failureRows((protocol) => `half of the sites vanish: failed ${protocol} requests of the others`, during.failed),
+    shown("one TCP and one UDP request a second from each site: CPU", "% of a core", busy.cpuPercent),
+    ...failureRows((protocol) => `the same: failed ${protocol} requests`, [...before.failed, ...others.failed], busy),
+    ...failureRows(
+      (protocol) => `half of the sites vanish: failed ${protocol} requests of the others`,
+      during.failed,
+      outage,
+    ),
     row("the same: p99 of those requests", "ms", during.p99, "before the sites vanish", before.p99, { atMost: 2 }),
-    shown("the same: CPU", "% of a core", outage),
+    shown("the same: CPU", "% of a core", outage.cpuPercent),
     limited("the sites return: time until all carry TCP and UDP again", "s", returnS, 5),
     limited("the hub restarts: time until all sites carry TCP and UDP again", "s", restartS, 15),
     limited("the hub's peak memory, as counted by its cgroup", "MB", star.peakMb(), LIMIT_MB),

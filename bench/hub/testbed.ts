@@ -63,6 +63,19 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
     hubPids,
     startHub,
     peakMb: group.peakMb,
+    /** Counts the datagrams that the host's kernel has dropped so far because a socket's receive buffer was full. */
+    async udpOverflowsAt(host: "hub" | "server"): Promise<number> {
+      const counters = await world.inside(
+        host,
+        "nstat",
+        "--json",
+        "--ignore",
+        "--noupdate",
+        "--zeros",
+        "UdpRcvbufErrors",
+      );
+      return JSON.parse(counters).kernel.UdpRcvbufErrors;
+    },
     namespaces: new Set([namespaceNamed(world.name("hub"))]),
     /** Starts everything, and joins the branches to the hub by a rule in each direction. */
     async start(): Promise<BranchProcess[]> {
