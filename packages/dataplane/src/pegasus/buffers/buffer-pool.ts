@@ -16,8 +16,13 @@ export interface PooledBuffer {
 
 const MIN_BYTES = 256;
 const MAX_BYTES = 512 * 1024;
-/** The free buffers of one size keep at most this much memory. */
-const MAX_FREE_BYTES = 8 * 1024 * 1024;
+/**
+ * The free buffers of one size keep at most this much memory. A fast transfer's unacknowledged data lies in large
+ * buffers, and its amount swings by tens of megabytes. Allocating those buffers again causes a full garbage collection
+ * every second.
+ */
+const MAX_FREE_BYTES = { small: 8 * 1024 * 1024, large: 32 * 1024 * 1024 } as const;
+const LARGE_BYTES = 256 * 1024;
 /** About what V8 and the C library need for the objects that describe one buffer. */
 const OBJECT_BYTES = 512;
 
@@ -68,7 +73,8 @@ export class BufferPool {
 
   #giveBack(memory: Buffer): void {
     const free = this.#freeBySize.get(memory.length) ?? [];
-    if ((free.length + 1) * Math.max(memory.length, 2 * OBJECT_BYTES) > MAX_FREE_BYTES) return;
+    const mostBytes = memory.length >= LARGE_BYTES ? MAX_FREE_BYTES.large : MAX_FREE_BYTES.small;
+    if ((free.length + 1) * Math.max(memory.length, 2 * OBJECT_BYTES) > mostBytes) return;
     free.push(memory);
     this.#freeBySize.set(memory.length, free);
   }

@@ -27,11 +27,15 @@ test("a copy does not take a buffer of more than twice its size", () => {
     expect(pool.copy(Buffer.alloc(length, 2)).bytes.buffer.byteLength).toBeLessThan(2 * length);
 });
 
-test("the pool keeps a few megabytes, however many buffers are returned", () => {
+test.each([
+  { kibibytes: 64, keptMebibytes: 8 },
+  { kibibytes: 256, keptMebibytes: 32 },
+])("the pool keeps $keptMebibytes MiB, however many buffers of $kibibytes KiB are returned", (sizes) => {
   const pool = new BufferPool();
-  const returned = Array.from({ length: 200 }, () => pool.copy(Buffer.alloc(LARGE)));
+  const length = sizes.kibibytes * 1024;
+  const returned = Array.from({ length: 200 }, () => pool.take(length));
   for (const { giveBack } of returned) giveBack();
   const known = new Set(returned.map(({ bytes }) => bytes.buffer));
-  const reused = returned.filter(() => known.has(pool.copy(Buffer.alloc(LARGE)).bytes.buffer)).length;
-  expect(reused * LARGE).toBe(8 * 1024 * 1024);
+  const reused = returned.filter(() => known.has(pool.take(length).bytes.buffer)).length;
+  expect(reused * length).toBe(sizes.keptMebibytes * 1024 * 1024);
 });
