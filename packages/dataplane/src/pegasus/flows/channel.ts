@@ -177,9 +177,11 @@ export class Channel {
       }
     });
     if (this.#isClosed) return;
-    if (this.#received - this.#ackSentFor >= ACK_EVERY_BYTES) this.#sendAck();
-    // Do not acknowledge a lone ACK, or the two sides would exchange ACKs forever.
-    else if (isAckDue) this.#cancelAck ??= this.#acknowledgeLater(this.#ackDelayMs);
+    const newBytes = this.#received - this.#ackSentFor;
+    if (newBytes >= ACK_EVERY_BYTES) this.#sendAck();
+    // Do not acknowledge a lone ACK, or the two sides would exchange ACKs forever. But acknowledge many, because their
+    // sender keeps a buffer for each.
+    else if (isAckDue || newBytes >= FEW_BYTES) this.#cancelAck ??= this.#acknowledgeLater(this.#ackDelayMs);
   }
 
   /**

@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { buffers } from "../../../src/pegasus/buffers/buffer-pool.ts";
 import { type ByteSink, Channel, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
@@ -85,15 +85,18 @@ describe("a channel", () => {
     channel.close("the test is over");
   });
 
-  test("acknowledges many ACKs, so that a side that only receives frees its copies of them", () => {
+  test.each([
+    { acks: 1, answers: 0 },
+    { acks: 100, answers: 1 },
+  ])("answers $acks ACKs with $answers, so that a side that only receives frees its copies", ({ acks, answers }) => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
     const { channel } = createChannel();
     const { link, sent } = linkThat();
     channel.join(link, 0);
-    const ack = encodeAck(0);
-    channel.receive(ack);
-    expect(sent).toHaveLength(0);
-    channel.receive(Buffer.concat(Array.from({ length: Math.ceil((512 * 1024) / ack.length) }, () => ack)));
-    expect(sent).toHaveLength(1);
+    for (let count = 0; count < acks; count += 1) channel.receive(encodeAck(0));
+    vi.advanceTimersByTime(60_000);
+    expect(sent).toHaveLength(answers);
   });
 
   test.each([
