@@ -41,9 +41,16 @@ const MEMORY_ROUND_TRIPS = 10;
  * flow fills the queue, and would take whatever the link yields.
  */
 const COMPETITION_FACTOR = 2;
+/**
+ * A smoothed round trip below this share of its peak is still recovering from an outage, and does not prove a queue.
+ * A limit would then end BBR's startup far below the path's rate.
+ */
+const RECOVERING_SHARE = 0.5;
 
 export class RateLimit {
   #grown = { bytesPerMs: 0, atMs: 0 };
+  /** The longest round trip since the path last had no queue. */
+  #peakRoundTripMs = 0;
   /** The highest rate since the queue overflowed. The uplink may have become slower than BBR remembers. */
   #overflow: { bytesPerMs: number; readonly untilMs: number } | undefined;
 
@@ -53,13 +60,17 @@ export class RateLimit {
     const { roundTripMs } = sample;
     const noiseMs = RATE_LIMIT_TIMING.noiseMs + BURST_BYTES / model.bytesPerMs;
     if (leastRoundTripMs > COMPETITION_FACTOR * sample.leastRoundTripMs + noiseMs) return undefined;
-    const isQueued = roundTripMs - leastRoundTripMs > noiseMs;
+    const isDelayed = roundTripMs - leastRoundTripMs > noiseMs;
+    this.#peakRoundTripMs = isDelayed ? Math.max(this.#peakRoundTripMs, roundTripMs) : 0;
+    const isStarting = gain > PROBING_SHARE;
+    const isRecovering = isStarting && roundTripMs < RECOVERING_SHARE * this.#peakRoundTripMs;
+    const isQueued = isDelayed && !isRecovering;
     const bytesPerMs = Math.min(model.bytesPerMs, this.#rateSinceOverflow(sample, isQueued, nowMs));
     if (!isQueued || bytesPerMs > GROWTH * this.#grown.bytesPerMs) this.#grown = { bytesPerMs, atMs: nowMs };
     if (!isQueued && bytesPerMs === model.bytesPerMs) return undefined;
     // Cut BBR's startup short. It ends three round trips after the path is full, and would overflow most queues in that
     // time.
-    const isFull = gain > PROBING_SHARE && nowMs - this.#grown.atMs > roundTripMs / 2;
+    const isFull = isStarting && nowMs - this.#grown.atMs > roundTripMs / 2;
     return (gain > 1 && !isFull ? PROBING_SHARE : DRAINING_SHARE) * bytesPerMs;
   }
 

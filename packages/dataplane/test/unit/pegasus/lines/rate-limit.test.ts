@@ -43,6 +43,21 @@ test("a start beside a neighbour's queue goes on while the rate grows, and ends 
   expect(limit.next(path(STARTING, last), sample(200), 2000)).toBeLessThan(last);
 });
 
+test.each([600, 1000, 5000])("a start is not limited while the round trip recovers from %i ms", (outageMs) => {
+  const limit = new RateLimit();
+  limit.next(path(STARTING), sample(outageMs), 0);
+  for (const [round, roundTripMs] of [290, 180, 130, 105].entries())
+    expect(limit.next(path(STARTING), sample(roundTripMs), 100 * round)).toBeUndefined();
+  // This queue is the link's own.
+  expect(limit.next(path(STARTING), sample(150), 1000)).toBeLessThan(1250);
+});
+
+test("after its start, a link also drains a queue that is shorter than before", () => {
+  const limit = new RateLimit();
+  limit.next(path(1), sample(1000), 0);
+  expect(limit.next(path(1), sample(200), 1000)).toBeLessThan(1250);
+});
+
 test("after a queue has overflowed, the rate since then counts until BBR has forgotten the old one", () => {
   const limit = new RateLimit();
   expect(limit.next(path(1), sample(200, 0.3, 600), 0)).toBeLessThan(600);
