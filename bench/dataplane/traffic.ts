@@ -14,7 +14,7 @@ export interface Download {
 
 /** Used for both TCP and UDP. */
 export const PORT = "9600";
-const UPLOAD_PORT = "9601";
+export const UPLOAD_PORT = "9601";
 const TRANSFER = [...NODE, program("transfer")];
 const CALL = [...NODE, fileURLToPath(new URL("../../examples/quickstart/programs/call.ts", import.meta.url))];
 

@@ -8,7 +8,7 @@ import { wanTestbed } from "../wan/testbed.ts";
 import type { Flags, Load, Way } from "./flags.ts";
 import type { LatencyLine } from "./lines.ts";
 import { captionedTable, type PartResult, quantile, Runs } from "./runs.ts";
-import { allEnded, drainAndRewind, openTestbed } from "./testbeds.ts";
+import { allEnded, drainAndRewind, openTestbed, rewindWithTransfer } from "./testbeds.ts";
 
 /** Measures a call and a shell during a download or an upload, through Arctic and with plain routing. */
 
@@ -71,6 +71,7 @@ async function measureTrial(
     transferMbit(testbed, load, server, seconds),
     waitsOf(testbed, "call", server, timing),
     waitsOf(testbed, "desk", server, timing),
+    load === "none" ? undefined : rewindWithTransfer(testbed),
   ]);
   return {
     mbit,
