@@ -11,6 +11,9 @@ import { CALL_AFTER_S, type LineResult, measureLine, WAYS, type Way } from "./wa
 
 /** Measures downloads and calls on emulated WAN paths, and compares Arctic with CUBIC, tuned BBR and kcptun. */
 
+/** On a path this fast, the CPU is the bottleneck, and single runs differ by a factor of two. */
+const CPU_BOUND = { fromMbit: 1000, leastRuns: 3 } as const;
+
 const { values } = parseFlags({
   options: {
     /** `ROUND_TRIP_MS,LOSS_PERCENT,MBIT[/UP_MBIT],QUEUE_MS[,halves]`, such as `100,1,300,100`. */
@@ -47,7 +50,8 @@ const results = await withTestbeds((open) => {
   };
   const repeat = async (line: WanLine): Promise<LineResult> => {
     const all: [LineResult, ...LineResult[]] = [await measure(line)];
-    while (all.length < runs) all.push(await measure(line));
+    const wanted = line.downMbit >= CPU_BOUND.fromMbit ? Math.max(runs, CPU_BOUND.leastRuns) : runs;
+    while (all.length < wanted) all.push(await measure(line));
     return medianResult(all);
   };
   const jobs = lines.map((line) => ({ mbit: line.downMbit, run: () => repeat(line) }));

@@ -54,8 +54,11 @@ const LINE_MBIT_PER_CALL = 10;
 const MOST_CALLS = 5;
 const IDLE_S = 3;
 const REQUEST_BYTES = 1_000;
-/** In a deep queue, a share depends on which download loses packets first, so one trial cannot decide a limit. */
-const DEEP_QUEUE_TRIALS = 5;
+/**
+ * In a deep queue, a share depends on which download loses packets first. Single trials of either contender deviate by
+ * a seventh, so fewer trials would often break the limit by chance.
+ */
+const DEEP_QUEUE_TRIALS = 9;
 
 export const WAYS = {
   idle: async ({ testbed, calls }) => ({ call: qualityOf(await call(testbed.world, SERVERS.arctic, IDLE_S, calls)) }),
