@@ -2,6 +2,7 @@ import { chmodSync, mkdirSync, mkdtempSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { removeLeftoverHosts } from "./leftover-hosts.mjs";
 import { note } from "./progress.mjs";
 
 /** Sets the environment for tests of the built programs. Their temporary files go below one folder, which is removed afterwards. */
@@ -18,6 +19,7 @@ export async function withTestFolder(work) {
   try {
     return await work(folder);
   } finally {
+    await removeLeftoverHosts(folder);
     await rm(folder, { recursive: true, force: true, maxRetries: 3 }).catch((cause) =>
       note(`${folder} stays: ${cause.message}`),
     );
