@@ -48,7 +48,7 @@ const OPTIONS = {
   /** The duration of each run of the part `idle`. */
   "idle-seconds": { type: "string", default: "150" },
   /** Uplinks are measured concurrently as long as their rates add up to at most this value, in Mbit/s. */
-  "side-by-side": { type: "string", default: "45" },
+  "side-by-side": { type: "string", default: "24" },
   json: { type: "boolean" },
 } as const;
 

@@ -55,7 +55,7 @@ async function unacknowledgedBytes(world: OfficeTestbed["world"], host: "a" | "b
  */
 export async function rewindWithTransfer({ world, rewind }: OfficeTestbed): Promise<void> {
   const hasTransfer = `ss -Htn dport = ${PORT} or dport = ${UPLOAD_PORT} | grep -q .`;
-  await world.inside("client", "timeout", "10", "sh", "-c", `until ${hasTransfer}; do sleep 0.03; done`);
+  await world.inside("client", "timeout", "30", "sh", "-c", `until ${hasTransfer}; do sleep 0.1; done`);
   rewind();
 }
 
