@@ -146,7 +146,7 @@ export async function makeHosts<H extends string>(hosts: readonly H[]): Promise<
     },
   };
   try {
-    // If the tests are interrupted, scripts/support/leftover-hosts.mjs removes the hosts in this list.
+    // If the tests are interrupted, scripts/support/test-folder.mjs removes the hosts in this list.
     await world.file("namespaces", hosts.map(name).join("\n"));
     for (const host of hosts) await run("ip", ["netns", "add", name(host)]);
   } catch (error) {
