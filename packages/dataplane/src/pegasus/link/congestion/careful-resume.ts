@@ -15,6 +15,7 @@ import type { BbrModel } from "./rate-limit.ts";
 
 export interface ResumeSample {
   readonly leastRoundTripMs: number;
+  readonly segmentBytes: number;
   readonly windowBytes: number;
   readonly inFlightBytes: number;
   readonly unsentBytes: number;
@@ -29,6 +30,8 @@ const GAIN = { searching: 2, probing: 1.1, holding: 0.99, draining: 0.95 } as co
 const STARTUP_GAIN = 2;
 /** Smaller amounts are acknowledgements of the other direction's transfers. */
 const TRANSFER_BYTES = 1024;
+/** BBR's window while it measures the round trip. That is less than a new connection has, however slow the path is. */
+const MEASURING_SEGMENTS = 4;
 
 export class CarefulResume {
   readonly #rate: PathRate;
@@ -47,13 +50,14 @@ export class CarefulResume {
 
   /** Call it before a write. Returns true if the link has rested, and BBR should restart now. */
   needsRestart(sample: ResumeSample, writeBytes: number, nowMs: number): boolean {
-    const { leastRoundTripMs, windowBytes, inFlightBytes, unsentBytes } = sample;
+    const { leastRoundTripMs, segmentBytes, windowBytes, inFlightBytes, unsentBytes } = sample;
     // On a slow path, one write takes longer than a rest.
     const isBusy = unsentBytes >= TRANSFER_BYTES || inFlightBytes >= 32 * TRANSFER_BYTES;
     const hasRested = !isBusy && nowMs - this.#transferredAtMs >= CAREFUL_RESUME_TIMING.restMs;
     if (writeBytes >= TRANSFER_BYTES) this.#transferredAtMs = nowMs;
     // BBR shrinks its window during a measurement or a recovery, and a restart would lose the window to restore.
-    const hasWindow = 2 * windowBytes >= this.#rate.bytesPerMs * leastRoundTripMs;
+    const isMeasuring = windowBytes <= MEASURING_SEGMENTS * segmentBytes;
+    const hasWindow = !isMeasuring && 2 * windowBytes >= this.#rate.bytesPerMs * leastRoundTripMs;
     if (!hasRested || !hasWindow || this.#rate.bytesPerMs === 0 || leastRoundTripMs < SHORTEST_PATH_MS) return false;
     this.#resumedPerMs = this.#rate.bytesPerMs;
     this.#probedAtMs ??= nowMs;

@@ -178,7 +178,13 @@ test.each([
 });
 
 describe("BBR restarts", () => {
-  const RESTED = { leastRoundTripMs: 100, windowBytes: 2_000_000, inFlightBytes: 100, unsentBytes: 0 };
+  const RESTED = {
+    leastRoundTripMs: 100,
+    segmentBytes: SEGMENT_BYTES,
+    windowBytes: 2_000_000,
+    inFlightBytes: 100,
+    unsentBytes: 0,
+  };
 
   test("after a pause, which acknowledgements of the other direction do not end", () => {
     const resume = new CarefulResume(known(100, 100));
@@ -198,5 +204,11 @@ describe("BBR restarts", () => {
     { leastRoundTripMs: 1 },
   ])("not with %j", (change) => {
     expect(new CarefulResume(known(100, 100)).needsRestart({ ...RESTED, ...change }, 60_000, 0)).toBe(false);
+  });
+
+  test.each([0.1, 0.5, 0.9])("not during BBR's measurement, even if that window would do for %f Mbit/s", (mbit) => {
+    const restartsWith = (segments: number) =>
+      new CarefulResume(known(mbit, 100)).needsRestart({ ...RESTED, windowBytes: segments * SEGMENT_BYTES }, 60_000, 0);
+    expect([restartsWith(4), restartsWith(10)]).toEqual([false, true]);
   });
 });
