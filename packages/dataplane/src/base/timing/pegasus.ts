@@ -33,7 +33,6 @@ export const DELIVERY_METER_TIMING = {
   shortestSpanMs: 50,
   /** A backlog that two samples this far apart have found counts as continuous. */
   longestGapMs: 50,
-  noiseMs: 8,
 };
 
 export const CAREFUL_RESUME_TIMING = {
@@ -45,7 +44,7 @@ export const CAREFUL_RESUME_TIMING = {
   replayFromMs: 50,
 };
 
-export const RATE_LIMIT_TIMING = {
+export const QUEUE_TIMING = {
   /** A delay up to this value is noise. On a slow uplink, the packets of one burst also wait for each other. */
   noiseMs: 8,
 };

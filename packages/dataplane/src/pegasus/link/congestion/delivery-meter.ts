@@ -4,6 +4,7 @@
  */
 
 import { DELIVERY_METER_TIMING } from "../../../base/timing/pegasus.ts";
+import { toleratedJitterMs } from "./jitter.ts";
 import type { Delivery } from "./path-rate.ts";
 
 /** The kernel's counters of a connection. */
@@ -26,12 +27,11 @@ export interface DeliverySample {
  * if it was large.
  */
 const SPAN = { segments: 32, roundTripShare: 1 / 8, largeSegments: 256 } as const;
-/** A path is full if its packets wait for this share of a round trip, or if it drops more than random loss explains. */
-const FULL = { queueShare: 0.1, lostShare: 0.15, lostSegments: 12 } as const;
+/** A path is full if it queues packets, or if it drops more than random loss explains. */
+const FULL = { lostShare: 0.15, lostSegments: 12 } as const;
 
 function isQueued({ roundTripMs, leastRoundTripMs }: DeliverySample): boolean {
-  const noiseMs = Math.max(DELIVERY_METER_TIMING.noiseMs, FULL.queueShare * leastRoundTripMs);
-  return roundTripMs - leastRoundTripMs > noiseMs;
+  return roundTripMs - leastRoundTripMs > toleratedJitterMs(leastRoundTripMs);
 }
 
 export class DeliveryMeter {

@@ -3,7 +3,8 @@
  * as a call, that rate is slightly too high, and the queue grows to a round trip. So a link sends slightly slower while
  * its packets are queued, unless the queue is that of a competing flow.
  */
-import { RATE_LIMIT_TIMING } from "../../../base/timing/pegasus.ts";
+import { QUEUE_TIMING } from "../../../base/timing/pegasus.ts";
+import { toleratedJitterMs } from "./jitter.ts";
 
 /** BBR's view of a path. */
 export interface BbrModel {
@@ -58,11 +59,13 @@ export class RateLimit {
   next(model: BbrModel, sample: PathSample, nowMs: number): number | undefined {
     const { leastRoundTripMs, gain } = model;
     const { roundTripMs } = sample;
-    const noiseMs = RATE_LIMIT_TIMING.noiseMs + BURST_BYTES / model.bytesPerMs;
+    const isStarting = gain > PROBING_SHARE;
+    // A limit ends BBR's startup, so it needs proof of a full path. Later, a needless limit costs only a few percent.
+    const jitterMs = isStarting ? toleratedJitterMs(leastRoundTripMs) : QUEUE_TIMING.noiseMs;
+    const noiseMs = jitterMs + BURST_BYTES / model.bytesPerMs;
     if (leastRoundTripMs > COMPETITION_FACTOR * sample.leastRoundTripMs + noiseMs) return undefined;
     const isDelayed = roundTripMs - leastRoundTripMs > noiseMs;
     this.#peakRoundTripMs = isDelayed ? Math.max(this.#peakRoundTripMs, roundTripMs) : 0;
-    const isStarting = gain > PROBING_SHARE;
     const isRecovering = isStarting && roundTripMs < RECOVERING_SHARE * this.#peakRoundTripMs;
     const isQueued = isDelayed && !isRecovering;
     const bytesPerMs = Math.min(model.bytesPerMs, this.#rateSinceOverflow(sample, isQueued, nowMs));

@@ -52,6 +52,19 @@ test.each([600, 1000, 5000])("a start is not limited while the round trip recove
   expect(limit.next(path(STARTING), sample(150), 1000)).toBeLessThan(1250);
 });
 
+test.each([200, 300, 600, 1200])("jitter does not limit a start at %i ms, but a queue does", (leastRoundTripMs) => {
+  const limit = new RateLimit();
+  // The rate does not grow, as in a round trip that repairs a random loss.
+  const limitAt = (round: number, factor: number) =>
+    limit.next(
+      { ...path(STARTING), leastRoundTripMs },
+      { ...sample(factor * leastRoundTripMs), leastRoundTripMs },
+      round * leastRoundTripMs,
+    );
+  for (const [round, factor] of [1.02, 1.09, 1.06, 1.08].entries()) expect(limitAt(round, factor)).toBeUndefined();
+  expect(limitAt(4, 1.2)).toBeLessThan(1250);
+});
+
 test("after its start, a link also drains a queue that is shorter than before", () => {
   const limit = new RateLimit();
   limit.next(path(1), sample(1000), 0);
