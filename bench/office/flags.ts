@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { choiceFlag, numberFlag, parseFlags, refuse } from "@arctic/testkit/base/flags.ts";
-import { parseLine, type WanLine } from "../wan/lines.ts";
+import { parseConstantLine, type WanLine } from "../wan/lines.ts";
 import type { Limits } from "./batches.ts";
 import { BESIDES, type Choice, WAYS, type Way } from "./trials.ts";
 import { WORKS, type Work } from "./works.ts";
@@ -49,8 +49,7 @@ const OPTIONS = {
 
 export function readFlags(): Flags {
   const { values } = parseFlags({ options: OPTIONS });
-  const lines = [...new Set(values.line ?? DEFAULT_LINES)].map(parseLine);
-  if (lines.some(({ halves }) => halves)) refuse('--line: this benchmark does not support "halves".');
+  const lines = [...new Set(values.line ?? DEFAULT_LINES)].map(parseConstantLine);
   const works = choiceFlag("work", values.work, [...(Object.keys(WORKS) as Work[]), "smb"]);
   const besides = choiceFlag("beside", values.beside, BESIDES);
   const release = values.against === undefined ? undefined : releaseIn(values.against);
@@ -70,7 +69,7 @@ export function readFlags(): Flags {
       keptWays: values.way === undefined ? [] : chosen,
     },
     smb: {
-      lines: hasSmb ? (values.line === undefined ? [parseLine(SMB_LINE)] : lines) : [],
+      lines: hasSmb ? (values.line === undefined ? [parseConstantLine(SMB_LINE)] : lines) : [],
       ways: ways.filter((way) => way !== "release" || namesRelease),
     },
     release,

@@ -2,7 +2,7 @@ import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.t
 import { withTestbeds } from "../dataplane/testbeds.ts";
 import { figure, limited, markdownTable, type Row, report, row, summaryOf } from "../support/report.ts";
 import { attempt } from "../support/side-by-side.ts";
-import { nameOf, parseLine, type WanLine } from "../wan/lines.ts";
+import { nameOf, parseConstantLine, type WanLine } from "../wan/lines.ts";
 import { openTestbed, WAYS, type Way } from "./testbed.ts";
 import { CASES, type Case, type Figures, GIVE_UP_FACTOR, ROWS, runTrials } from "./trials.ts";
 
@@ -96,6 +96,6 @@ function tableOf(results: readonly Result[]): string {
 
 process.env.ARCTIC_TEST_BUILT = "1";
 const results: Result[] = [];
-for (const line of values.line.map(parseLine)) results.push(await measure(line));
+for (const line of values.line.map(parseConstantLine)) results.push(await measure(line));
 const targets = results.flatMap(targetsOf);
 report(targets, [tableOf(results), ...summaryOf(targets)].join("\n\n"));

@@ -4,6 +4,8 @@ import type { Line } from "@arctic/testkit/hosts/emulated-line.ts";
 export interface WanLine extends Line {
   /** The path's rate halves after a third of each download. */
   readonly halves: boolean;
+  /** During each download, the round trip is up to this much longer, without any queue. */
+  readonly jitterMs: number;
 }
 
 /** The paths, in the format of `--line`. */
@@ -15,6 +17,7 @@ export const DEFAULT_LINES = [
   "40,0,40,80,halves",
   "20,0,50,50",
   "600,0.5,50,300",
+  "600,0.5,50,300,jitter=30",
   "40,0,100,5",
   "100,1,300,100",
   "5,0,1000,10",
@@ -23,12 +26,14 @@ export const DEFAULT_LINES = [
 /** The emulator holds 32,768 packets in each direction. */
 const MOST_MEGABITS_UNDER_WAY = 350;
 
-/** Reads `ROUND_TRIP_MS,LOSS_PERCENT,DOWN_MBIT[/UP_MBIT],QUEUE_MS[,fades=MS][,halves]`. */
+const FORMAT = "ROUND_TRIP_MS,LOSS_PERCENT,MBIT[/UP_MBIT],QUEUE_MS[,fades=MS][,jitter=MS][,halves]";
+
+/** Reads a path in {@link FORMAT}. */
 export function parseLine(text: string): WanLine {
-  const found = /^([^,]+),([^,]+),([^,/]+)(?:\/([^,]+))?,([^,]+)(?:,fades=([^,]+))?(,halves)?$/.exec(text);
-  if (found === null)
-    refuse(`--line: "${text}" is not ROUND_TRIP_MS,LOSS_PERCENT,MBIT[/UP_MBIT],QUEUE_MS[,fades=MS][,halves].`);
-  const [, roundTrip = "", loss = "", down = "", up = down, queue = "", fade = "0", halves] = found;
+  const found =
+    /^([^,]+),([^,]+),([^,/]+)(?:\/([^,]+))?,([^,]+)(?:,fades=([^,]+))?(?:,jitter=([^,]+))?(,halves)?$/.exec(text);
+  if (found === null) refuse(`--line: "${text}" is not ${FORMAT}.`);
+  const [, roundTrip = "", loss = "", down = "", up = down, queue = "", fade = "0", jitter = "0", halves] = found;
   const line = {
     roundTripMs: numberFlag("line", roundTrip, 1),
     lossPercent: numberFlag("line", loss, 0),
@@ -36,17 +41,27 @@ export function parseLine(text: string): WanLine {
     upMbit: numberFlag("line", up, 0.1),
     queueMs: numberFlag("line", queue, 1),
     fadeMs: numberFlag("line", fade, 0),
+    jitterMs: numberFlag("line", jitter, 0),
     halves: halves !== undefined,
   };
-  if ((line.downMbit * (line.roundTripMs / 2 + line.queueMs)) / 1000 > MOST_MEGABITS_UNDER_WAY)
+  if ((line.downMbit * ((line.roundTripMs + line.jitterMs) / 2 + line.queueMs)) / 1000 > MOST_MEGABITS_UNDER_WAY)
     refuse(`--line: "${text}" exceeds the emulator's buffer of ${MOST_MEGABITS_UNDER_WAY} Mbit. Shorten the queue.`);
   return line;
 }
 
-export function nameOf({ roundTripMs, lossPercent, downMbit, upMbit, queueMs, fadeMs, halves }: WanLine): string {
+/** Like {@link parseLine}, for a benchmark that does not change its paths during a trial. */
+export function parseConstantLine(text: string): WanLine {
+  const line = parseLine(text);
+  if (line.halves || line.jitterMs > 0) refuse('--line: this benchmark does not support "halves" or "jitter".');
+  return line;
+}
+
+export function nameOf(line: WanLine): string {
+  const { roundTripMs, jitterMs, lossPercent, downMbit, upMbit, queueMs, fadeMs, halves } = line;
+  const delay = jitterMs > 0 ? `${roundTripMs} to ${roundTripMs + jitterMs}` : roundTripMs;
   const rate = `${downMbit.toLocaleString("en-US")}${upMbit === downMbit ? "" : `/${upMbit}`}`;
   const loss = lossPercent === 0 ? "" : `, ${lossPercent} % loss${fadeMs ? ` in bursts of ${fadeMs} ms` : ""}`;
-  return `${rate}${halves ? ` → ${downMbit / 2}` : ""} Mbit/s, ${roundTripMs} ms${loss}, queue ${queueMs} ms`;
+  return `${rate}${halves ? ` → ${downMbit / 2}` : ""} Mbit/s, ${delay} ms${loss}, queue ${queueMs} ms`;
 }
 
 /** The mean rate during a download. */

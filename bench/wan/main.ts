@@ -16,7 +16,7 @@ const CPU_BOUND = { fromMbit: 1000, leastRuns: 3 } as const;
 
 const { values } = parseFlags({
   options: {
-    /** `ROUND_TRIP_MS,LOSS_PERCENT,MBIT[/UP_MBIT],QUEUE_MS[,halves]`, such as `100,1,300,100`. */
+    /** A path in the format of lines.ts, such as `100,1,300,100`. */
     line: { type: "string", multiple: true, default: DEFAULT_LINES },
     /** A name in `WAYS`. */
     way: { type: "string", multiple: true },

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { createRandom } from "@arctic/testkit/base/random.ts";
 import { type CallQuality, qualityOf } from "../../examples/quickstart/lines/call.ts";
 import { call, download, mbitOf, PORT, requestMs } from "../dataplane/traffic.ts";
 import { attempt } from "../support/side-by-side.ts";
@@ -53,6 +54,7 @@ const TCP_EFFICIENCY = 1_448 / 1_514;
 const LINE_MBIT_PER_CALL = 10;
 const MOST_CALLS = 5;
 const IDLE_S = 3;
+const VARY_EVERY_MS = 200;
 const REQUEST_BYTES = 1_000;
 /**
  * In a deep queue, a share depends on which download loses packets first. Single trials of either contender deviate by
@@ -67,7 +69,7 @@ export const WAYS = {
   bbr: tunedBbr,
   kcptun,
   "arctic-alone": async (trial) => {
-    const [mbit] = await Promise.all([rateOf(trial, SERVERS.arctic), halve(trial)]);
+    const [mbit] = await Promise.all([rateOf(trial, SERVERS.arctic), varyPath(trial)]);
     return { mbit };
   },
   "arctic-20": async (trial) => {
@@ -104,7 +106,7 @@ export async function measureLine(
 async function besideCall(trial: Trial, server: string, callee: string, streams = 1): Promise<Measured> {
   const { testbed, seconds, calls } = trial;
   const called = call(testbed.world, callee, seconds - CALL_AFTER_S, calls, CALL_AFTER_S);
-  const [mbit, heard] = await Promise.all([rateOf(trial, server, streams), called, halve(trial)]);
+  const [mbit, heard] = await Promise.all([rateOf(trial, server, streams), called, varyPath(trial)]);
   return { mbit, call: qualityOf(heard) };
 }
 
@@ -118,7 +120,11 @@ async function besideNeighbour(trial: Trial, server: string): Promise<Measured> 
 }
 
 async function compete(trial: Trial, server: string): Promise<Measured> {
-  const [mbit, neighbourMbit] = await Promise.all([rateOf(trial, server), rateOf(trial, SERVERS.cubic), halve(trial)]);
+  const [mbit, neighbourMbit] = await Promise.all([
+    rateOf(trial, server),
+    rateOf(trial, SERVERS.cubic),
+    varyPath(trial),
+  ]);
   return { mbit, neighbourMbit };
 }
 
@@ -126,10 +132,19 @@ async function rateOf({ testbed, seconds }: Trial, server: string, streams = 1):
   return mbitOf(await download(testbed.world, "client", server, seconds, streams));
 }
 
-async function halve({ testbed, line, seconds }: Trial): Promise<void> {
-  if (!line.halves) return;
-  await sleep((seconds * 1000) / 3);
-  testbed.change({ downMbit: line.downMbit / 2, upMbit: line.upMbit / 2 });
+/** Changes the path during a download. Each contender meets the same changes. */
+async function varyPath({ testbed, line, seconds }: Trial): Promise<void> {
+  if (!line.halves && line.jitterMs === 0) return;
+  const random = createRandom(1);
+  for (let elapsedMs = 0; elapsedMs < seconds * 1000; elapsedMs += VARY_EVERY_MS) {
+    const share = line.halves && elapsedMs >= (seconds * 1000) / 3 ? 0.5 : 1;
+    testbed.change({
+      roundTripMs: line.roundTripMs + random.between(0, line.jitterMs),
+      downMbit: share * line.downMbit,
+      upMbit: share * line.upMbit,
+    });
+    await sleep(VARY_EVERY_MS);
+  }
 }
 
 async function tunedBbr(trial: Trial): Promise<Measured> {
