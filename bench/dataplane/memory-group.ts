@@ -1,5 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { until } from "@arctic/testkit/agents/agents.ts";
 
 /** A control group (version 1 or 2) with a memory limit. See cgroups(7). */
 export interface MemoryGroup {
@@ -7,8 +8,8 @@ export interface MemoryGroup {
   readonly processesFile: string;
   /** The peak memory use of the group's processes, their sockets and their kernel objects. */
   peakMb(): number;
-  /** The group's processes must have exited first. */
-  remove(): void;
+  /** Waits until the group's processes have exited. A killed process stays in it while it frees its memory. */
+  remove(): Promise<void>;
 }
 
 const ROOT = "/sys/fs/cgroup";
@@ -31,6 +32,10 @@ export function makeMemoryGroup(name: string, limitMb: number): MemoryGroup {
   return {
     processesFile: `/proc/${process.pid}/root${folder}/cgroup.procs`,
     peakMb: () => peaks.reduce((sum, file) => sum + Number(readFileSync(join(folder, file), "utf8")) / MB, 0),
-    remove: () => rmdirSync(folder),
+    remove: async () => {
+      const threadsFile = join(folder, own === undefined ? "cgroup.threads" : "tasks");
+      await until(`${folder} is empty`, () => readFileSync(threadsFile, "utf8") === "");
+      rmdirSync(folder);
+    },
   };
 }

@@ -51,7 +51,7 @@ try {
   const pair = await startPair(["--workers", "1"], BUILT, IN_GROUP);
   report(await measure(pair).finally(() => pair.destroy()));
 } finally {
-  for (const { group } of hosts) group.remove();
+  for (const { group } of hosts) await group.remove();
 }
 
 async function measure(pair: Pair): Promise<Row[]> {
