@@ -201,6 +201,7 @@ describe("BBR restarts", () => {
     { inFlightBytes: 1_000_000 },
     { unsentBytes: 8000 },
     { windowBytes: 4 * SEGMENT_BYTES },
+    { windowBytes: 100 * SEGMENT_BYTES },
     { leastRoundTripMs: 1 },
   ])("not with %j", (change) => {
     expect(new CarefulResume(known(100, 100)).needsRestart({ ...RESTED, ...change }, 60_000, 0)).toBe(false);
