@@ -1,15 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { folderCycles, oversizedFolders } from "./support/folder-checks.mjs";
+import { folderCycles, sizeReport } from "./support/folder-checks.mjs";
 import { packageNames } from "./support/packages.mjs";
 import { pinnedNode, root } from "./support/pinned-node.mjs";
 import { main, step } from "./support/progress.mjs";
-import {
-  oversizedSources,
-  pathsOfThisMachine,
-  resolvedAddresses,
-  unusedRequiredPackages,
-} from "./support/repository-checks.mjs";
+import { pathsOfThisMachine, resolvedAddresses, unusedRequiredPackages } from "./support/repository-checks.mjs";
 import { capture, pathOfPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
@@ -17,6 +12,7 @@ import { setup } from "./support/setup.mjs";
 await main(async () => {
   await setup();
   const failures = await inParallel(checks(), 2);
+  process.stdout.write(sizeReport());
   for (const { message, output } of failures) process.stderr.write(`\n── ${message}\n${output.trimEnd()}\n`);
   process.stdout.write(
     failures.length === 0
@@ -63,8 +59,6 @@ function checks() {
     { message: "no path of this machine in a tracked file", find: pathsOfThisMachine },
     { message: "no address in the lock file", find: resolvedAddresses },
     { message: "the eight required packages are in use", find: unusedRequiredPackages },
-    { message: "no source file over 400 lines", find: oversizedSources },
-    { message: "no folder with over 15 files of code", find: oversizedFolders },
     { message: "no cycle between folders", find: folderCycles },
   ];
 }

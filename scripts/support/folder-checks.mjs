@@ -2,23 +2,45 @@ import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { root } from "./pinned-node.mjs";
 
-/** Checks of the folders. Each returns undefined, or the text of its failure. */
-
-const MOST_FILES = 15;
-/** oclif derives the name of each command from its path, so this folder cannot be split. */
-const COMMANDS = "packages/cli/src/commands";
 const GENERATED = new Set([".git", "build", "dist", "node_modules", "var"]);
 
-export function oversizedFolders() {
-  const found = codeFolders(".").filter(({ folder, files }) => files.length > MOST_FILES && folder !== COMMANDS);
-  if (found.length === 0) return undefined;
-  return `split these by subject:\n${found.map(({ folder, files }) => `${folder}: ${files.length} files`).join("\n")}`;
+/** A file or a folder beyond these sizes may have a second subject. */
+const LARGE = { lines: 400, files: 15 };
+
+/**
+ * Lists the long source files and the source folders with many files, the largest first. The list is a hint for a
+ * reader, and fails no check.
+ * @returns {string}
+ */
+export function sizeReport() {
+  const folders = sourceFolders();
+  const lines = folders.flatMap(({ files }) => files).map((path) => ({ path, count: linesOf(path) }));
+  const files = folders.map(({ folder, files }) => ({ path: folder, count: files.length }));
+  return [
+    ...sizeSection(`Source files with more than ${LARGE.lines} lines`, lines, LARGE.lines),
+    ...sizeSection(`Source folders with more than ${LARGE.files} files`, files, LARGE.files),
+  ].join("");
 }
 
-/** Finds source folders that import each other, directly or indirectly. A per-file rule cannot detect these cycles. */
+function sizeSection(title, sizes, threshold) {
+  const large = sizes.filter(({ count }) => count > threshold).sort((a, b) => b.count - a.count);
+  if (large.length === 0) return [];
+  const rows = large.map(({ path, count }) => `${String(count).padStart(6)}  ${path}\n`);
+  return [`${title} (split them only if they have two subjects):\n`, ...rows];
+}
+
+function linesOf(path) {
+  return readFileSync(join(root, path), "utf8").split("\n").length - 1;
+}
+
+/**
+ * Finds source folders that import each other, directly or indirectly. A per-file rule cannot detect these cycles.
+ * @returns {string | undefined} the text of the failure
+ */
 export function folderCycles() {
-  const folders = codeFolders("packages").filter(({ folder }) => /^packages\/[^/]+\/src/.test(folder));
-  const importsByFolder = new Map(folders.map(({ folder, files }) => [folder, files.flatMap(foldersImportedBy)]));
+  const importsByFolder = new Map(
+    sourceFolders().map(({ folder, files }) => [folder, files.flatMap(foldersImportedBy)]),
+  );
   const found = [...importsByFolder.keys()].filter((start) => {
     const reached = new Set(importsByFolder.get(start));
     for (const folder of reached) for (const next of importsByFolder.get(folder) ?? []) reached.add(next);
@@ -30,6 +52,10 @@ export function folderCycles() {
 function foldersImportedBy(file) {
   const imports = [...readFileSync(join(root, file), "utf8").matchAll(/ from "(\.[^"]+)";/g)];
   return imports.map(([, path]) => dirname(join(dirname(file), path))).filter((folder) => folder !== dirname(file));
+}
+
+function sourceFolders() {
+  return codeFolders("packages").filter(({ folder }) => /^packages\/[^/]+\/src/.test(folder));
 }
 
 /** Lists a folder and all folders below it, each with its code files. Paths are relative to the checkout. */

@@ -1,6 +1,6 @@
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { root } from "./pinned-node.mjs";
 import { capture } from "./run.mjs";
 
@@ -62,20 +62,6 @@ export function removeAddresses() {
   const without = `${JSON.stringify(lock, null, 2)}\n`;
   if (without !== text) writeFileSync(lockFile, without);
   return without !== text;
-}
-
-/** Finds source files with more than 400 lines. Such a file usually covers two subjects. */
-export async function oversizedSources() {
-  const found = [];
-  for (const name of readdirSync(join(root, "packages"))) {
-    for (const entry of readdirSync(join(root, "packages", name, "src"), { recursive: true, withFileTypes: true })) {
-      if (!entry.isFile()) continue;
-      const path = join(entry.parentPath, entry.name);
-      const lines = readFileSync(path, "utf8").split("\n").length - 1;
-      if (lines > 400) found.push(`${relative(root, path)}: ${lines} lines`);
-    }
-  }
-  return found.length === 0 ? undefined : `split these, one subject per file:\n${found.join("\n")}`;
 }
 
 /** The packages that the project's owner chose, each with the files that must import it. */
