@@ -23,9 +23,9 @@ const SYSTEM_TESTS = ["test/system/**/*.test.ts", "packages/*/test/system/**/*.t
 
 /** The CLI's tests that start from a cluster of several hosts. */
 const CLI_ON_CLUSTERS = [
-  "packages/cli/test/integration/{names,diagnosis}/*.test.ts",
   "packages/cli/test/integration/moving/{gateway-rules,import}.test.ts",
   "packages/cli/test/integration/operator/{change-sets,costs,failover,help-desk,removal,views}.test.ts",
+  "packages/cli/test/integration/operator/{names,name-diagnosis}.test.ts",
 ];
 
 /** Each project is named for the question that its tests answer. */
@@ -72,7 +72,7 @@ export const PROJECTS: readonly Project[] = [
     workload: "waiting",
     layout: "branch",
     // A client secret is never relayed, so its operator must work at the enrolling gateway.
-    include: [...CLI_ON_CLUSTERS, "packages/cli/test/integration/sign-in/*.test.ts"],
+    include: [...CLI_ON_CLUSTERS, "packages/cli/test/integration/operator/sign-in.test.ts"],
   },
 ];
 

@@ -27,8 +27,8 @@ import { openStateDir } from "../../packages/dataplane/src/base/linux/state-dir.
 import { readPlan } from "../../packages/dataplane/src/kernel/reconcile/state-files.ts";
 import { FlowFile } from "../../packages/dataplane/src/monitoring/traffic/flow-file.ts";
 import { KnownRates } from "../../packages/dataplane/src/paths/activity/known-rates.ts";
-import { HandshakeLog } from "../../packages/dataplane/src/tempest/devices/handshake-log.ts";
-import { storedOffersSchema } from "../../packages/dataplane/src/tempest/probes/offers.ts";
+import { HandshakeLog } from "../../packages/dataplane/src/tempest/handshake-log.ts";
+import { storedOffersSchema } from "../../packages/dataplane/src/tempest/plain-offers.ts";
 import { openTeam } from "../../packages/team/src/index.ts";
 import { type Sample, unpack } from "./unpack.ts";
 

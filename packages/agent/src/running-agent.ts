@@ -20,7 +20,7 @@ import { type ApiServer, startApiServer } from "./api/http/server.ts";
 import { notifierSource } from "./api/monitoring/notifications.ts";
 import { rememberResolver } from "./api/monitoring/resolver.ts";
 import { createApi } from "./api/pipeline/app.ts";
-import { statesOfDevices } from "./api/policy/devices/device-states.ts";
+import { statesOfDevices } from "./api/policy/device-states.ts";
 import type { ApiContext } from "./api/resources/context.ts";
 import { searchForSuccessors } from "./api/succession/search.ts";
 import { endLapsedTickets } from "./api/tickets/open-tickets.ts";

@@ -25,8 +25,8 @@ import {
 } from "./schema/device.ts";
 import type { BodyOf } from "./schema/operations.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
-import type { Conflict, RevokedKey } from "./schema/policy/revocation.ts";
 import type { DeviceState } from "./schema/report.ts";
+import type { Conflict, RevokedKey } from "./schema/revocation.ts";
 import type { Service } from "./schema/service.ts";
 import { signInMethods } from "./sign-in.ts";
 import { changeSetRequestSchema, signSet, statementsOf, statementsOfSet } from "./signing/change-set.ts";

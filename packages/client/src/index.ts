@@ -74,7 +74,6 @@ export type {
 export type { AccessMatrix } from "./schema/monitoring/matrix.ts";
 export type { Overview } from "./schema/monitoring/overview.ts";
 export type { Machine, Top } from "./schema/monitoring/top.ts";
-export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
 export {
   type ClusterDomain,
   type DnsName,
@@ -86,19 +85,10 @@ export {
   serverInputSchema,
   valueOfDomain,
   valueOfServer,
-} from "./schema/policy/names.ts";
-export type { Conflict, RevokedKey } from "./schema/policy/revocation.ts";
-export {
-  DELEGATION_DEFAULTS,
-  type Delegation,
-  type DelegationInput,
-  delegationInputSchema,
-  type Person,
-  type SignInCheck,
-  type SignInGateway,
-  type SignInTest,
-} from "./schema/policy/sign-in.ts";
+} from "./schema/names.ts";
+export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
 export type { DeviceState, Hop, NamedEnd, Report, Trace, TraceRequest } from "./schema/report.ts";
+export type { Conflict, RevokedKey } from "./schema/revocation.ts";
 export {
   type CreateService,
   createServiceSchema,
@@ -111,5 +101,15 @@ export {
   updateServiceSchema,
 } from "./schema/service.ts";
 export { sizeProblemOfNew } from "./schema/service-body.ts";
+export {
+  DELEGATION_DEFAULTS,
+  type Delegation,
+  type DelegationInput,
+  delegationInputSchema,
+  type Person,
+  type SignInCheck,
+  type SignInGateway,
+  type SignInTest,
+} from "./schema/sign-in.ts";
 export { type ListedTicket, MAX_TICKET_USES, type Redeemed, type RedeemedShared } from "./schema/ticket.ts";
 export { createSecret } from "./signing/secret.ts";

@@ -5,15 +5,8 @@ import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
 import type { Parts } from "./http/session.ts";
 import { allPages } from "./pages.ts";
 import { policyChangeSchema } from "./schema/change-set.ts";
+import { type DnsName, type Domain, type DomainInput, dnsName, type Server, type ServerInput } from "./schema/names.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
-import {
-  type DnsName,
-  type Domain,
-  type DomainInput,
-  dnsName,
-  type Server,
-  type ServerInput,
-} from "./schema/policy/names.ts";
 import { statementsOf } from "./signing/change-set.ts";
 import type { SigningFacts, Statement } from "./signing/statements.ts";
 

@@ -4,7 +4,7 @@ import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
 import { type Call, type Signed, statementsFor } from "./names.ts";
 import { allPages } from "./pages.ts";
 import { type BodyOf, OPERATIONS, type QueryOf } from "./schema/operations.ts";
-import type { DelegationInput, Person } from "./schema/policy/sign-in.ts";
+import type { DelegationInput, Person } from "./schema/sign-in.ts";
 
 export function signInMethods(call: Call, signed: Signed) {
   return {

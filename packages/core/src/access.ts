@@ -47,10 +47,18 @@ export {
   isAlias,
   type NamedServer,
   serverWithAlias,
-} from "./access/dns/resources.ts";
+} from "./access/dns.ts";
 export { type Failover, failoverOf } from "./access/failover/failover.ts";
 export { type KeyTransfer, openDeviceKey, sealDeviceKey } from "./access/failover/sealed-key.ts";
 export { SESSION_CLAIMS, SessionClaims } from "./access/failover/session-claims.ts";
+export {
+  type Followed,
+  followConnection,
+  type Hop,
+  type HopLeg,
+  type HopVerdict,
+  type Topology,
+} from "./access/follow.ts";
 export {
   faultsOf,
   type Gateway,
@@ -79,6 +87,7 @@ export {
   gatewaySelector,
   withNames,
 } from "./access/names.ts";
+export { faultsOfRule, obstaclesTo } from "./access/obstacles.ts";
 export { type Authored, Policy, type PolicySource } from "./access/policy.ts";
 export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
 export {
@@ -89,15 +98,6 @@ export {
 } from "./access/sign-in/delegation.ts";
 export type { EnrolledDevice, Person } from "./access/sign-in/enrolments.ts";
 export { type GatewayAddress, hostsIn, partsOf, type Selection, type Site } from "./access/sites.ts";
-export {
-  type Followed,
-  followConnection,
-  type Hop,
-  type HopLeg,
-  type HopVerdict,
-  type Topology,
-} from "./access/traffic/follow.ts";
-export { faultsOfRule, obstaclesTo } from "./access/traffic/obstacles.ts";
 export { ALL, type Approval, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";

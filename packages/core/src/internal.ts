@@ -2,8 +2,8 @@
 
 export { NOT_PUBLIC } from "./access/access.ts";
 export { DEFAULTS_FIELDS } from "./access/devices.ts";
-export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns/readers.ts";
-export { DNS_LIMITS, isDnsName } from "./access/dns/resources.ts";
+export { DNS_LIMITS, isDnsName } from "./access/dns.ts";
+export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns-readers.ts";
 export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export { ownAddressesIn } from "./access/gateways.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";

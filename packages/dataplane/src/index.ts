@@ -43,5 +43,5 @@ export { ControlError } from "./program/control/control-protocol.ts";
 /** Loads sd_notify(3) on demand, because it needs a native module. */
 export const loadSdNotify = (): Promise<typeof import("./base/linux/sd-notify.ts")> =>
   import("./base/linux/sd-notify.ts");
-export type { Lookup, LookupRequest } from "./plan/contract/dns/lookup.ts";
-export type { PlanResolver } from "./plan/contract/dns/resolver.ts";
+export type { Lookup, LookupRequest } from "./plan/contract/lookup.ts";
+export type { PlanResolver } from "./plan/contract/resolver.ts";

@@ -5,8 +5,8 @@ import { clientId, instant, peerId } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
 import { policyName, read, write } from "./common/policy.ts";
 import { deviceInputSchema, deviceOperations, deviceSettingsSchema, failoverOperations } from "./device.ts";
-import { dnsName, domainInputSchema, nameOperations, serverInputSchema } from "./policy/names.ts";
-import { blockInputSchema, delegationInputSchema, personId } from "./policy/sign-in.ts";
+import { dnsName, domainInputSchema, nameOperations, serverInputSchema } from "./names.ts";
+import { blockInputSchema, delegationInputSchema, personId } from "./sign-in.ts";
 
 /** The most changes in one set. */
 export const MAX_CHANGES = 10_000;

@@ -17,8 +17,8 @@ import {
   withoutReply,
   write,
 } from "./common/policy.ts";
-import { revokedKeySchema } from "./policy/revocation.ts";
-import { deviceOwnerSchema } from "./policy/sign-in.ts";
+import { revokedKeySchema } from "./revocation.ts";
+import { deviceOwnerSchema } from "./sign-in.ts";
 
 const resolver = readBy(readHost, z.union([z.ipv4(), z.ipv6()], "is not an IP address"));
 const endpoint = readBy(hostPortReader(), z.string().max(260));

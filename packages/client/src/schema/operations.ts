@@ -7,17 +7,17 @@ import { credentialOperations } from "./credential.ts";
 import { failoverOperations } from "./device.ts";
 import { historyOperations } from "./event.ts";
 import { healthOperations } from "./health.ts";
+import { importedServerOperations } from "./imported-server.ts";
 import { matrixOperations } from "./monitoring/matrix.ts";
 import { monitoringOperations } from "./monitoring/operations.ts";
 import { overviewOperations } from "./monitoring/overview.ts";
+import { nameOperations } from "./names.ts";
 import { peerOperations } from "./peer.ts";
-import { importedServerOperations } from "./policy/imported-server.ts";
-import { nameOperations } from "./policy/names.ts";
-import { revocationOperations } from "./policy/revocation.ts";
-import { signInOperations } from "./policy/sign-in.ts";
-import { successionOperations } from "./policy/succession.ts";
 import { reportOperations } from "./report.ts";
+import { revocationOperations } from "./revocation.ts";
 import { serviceOperations } from "./service.ts";
+import { signInOperations } from "./sign-in.ts";
+import { successionOperations } from "./succession.ts";
 
 /** The API as one table. The server, the client and the OpenAPI document are derived from it. */
 export const OPERATIONS = {

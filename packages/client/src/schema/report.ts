@@ -6,8 +6,8 @@ import { createDashboardLinkSchema, dashboardLinkSchema } from "./credential.ts"
 import { deviceListQuery } from "./device.ts";
 import { checkSchema, faults } from "./health.ts";
 import { peerStateSchema } from "./peer.ts";
-import { deviceOwnerSchema } from "./policy/sign-in.ts";
 import { serviceStateSchema } from "./service.ts";
+import { deviceOwnerSchema } from "./sign-in.ts";
 
 const count = z.int().min(0);
 

@@ -11,7 +11,7 @@ import {
   peerId,
   tlsFingerprint,
 } from "./common/fields.ts";
-import { successionClaimSchema } from "./policy/succession.ts";
+import { successionClaimSchema } from "./succession.ts";
 
 const license = z.record(z.string(), z.unknown());
 const records = z.array(z.record(z.string(), z.unknown())).max(1024);

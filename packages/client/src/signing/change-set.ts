@@ -7,8 +7,8 @@ import * as z from "zod";
 import { standInStatement } from "../compat/old-suspensions.ts";
 import type { PolicyChange } from "../schema/change-set.ts";
 import { valueOfDefaults, valueOfFailover } from "../schema/device.ts";
-import { valueOfDomain, valueOfServer } from "../schema/policy/names.ts";
-import { valueOfDelegation } from "../schema/policy/sign-in.ts";
+import { valueOfDomain, valueOfServer } from "../schema/names.ts";
+import { valueOfDelegation } from "../schema/sign-in.ts";
 import {
   deviceStatements,
   itemStatements,

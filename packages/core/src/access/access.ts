@@ -6,7 +6,7 @@ import { type Cidr, formatAddress, type IpAddress, isInCidr, parseAddress, parse
 import type { FactsOf } from "../faults/fault.ts";
 import { SELECTOR_FLAWS } from "../faults/policy.ts";
 import { type AnyDevice, networksOfDevice } from "./devices.ts";
-import type { NamedServer } from "./dns/resources.ts";
+import type { NamedServer } from "./dns.ts";
 import { contains, formatPorts, isMatch, joinPorts, type Match, parsePorts, type Traffic, without } from "./match.ts";
 import type { GatewayHost } from "./names.ts";
 import { gatewayNamedBy, gatewaySelector } from "./names.ts";

@@ -35,7 +35,7 @@ import {
   type NamedServer,
   SERVER_FIELDS,
   serverShape,
-} from "./dns/resources.ts";
+} from "./dns.ts";
 import { type Failover, withoutOverlaps } from "./failover/failover.ts";
 import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
 import { descriptiveFieldsIn } from "./fields/table.ts";

@@ -16,7 +16,7 @@ import { DEVICE_LINK, REPAIR_TABLE, UPLINKS_TABLE } from "../plan/desired/names.
 import { removeDnsmasqRemains } from "../resolver/dnsmasq.ts";
 import { RESOLVER_FILE } from "../resolver/resolver.ts";
 import { DEVICE_ENDPOINTS_FILE, DEVICE_KEY_FILE, PRESHARED_KEYS_FILE } from "../tempest/device-tunnel.ts";
-import { DEVICE_HANDSHAKES_FILE } from "../tempest/devices/handshake-log.ts";
+import { DEVICE_HANDSHAKES_FILE } from "../tempest/handshake-log.ts";
 import { TunnelController } from "../tempest/tunnel-controller.ts";
 import { UserspaceWireguard } from "../tempest/userspace-wireguard.ts";
 

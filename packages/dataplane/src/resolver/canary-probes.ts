@@ -2,7 +2,7 @@
  * Asks other DNS servers for canaries at regular intervals. One query shows whether a server is alive, and whether it
  * forwards that name to Arctic.
  */
-import type { Lookup, LookupRequest } from "../plan/contract/dns/lookup.ts";
+import type { Lookup, LookupRequest } from "../plan/contract/lookup.ts";
 import { CANARY_ADDRESS } from "./configuration.ts";
 
 export interface Probe {

@@ -11,7 +11,7 @@ import { createHash } from "node:crypto";
 import type { IpAddress } from "@arctic/core/cidr";
 import { isInCidr } from "@arctic/core/cidr";
 import { type Cidr, parseAddress, parseCidr } from "../base/addresses/cidr.ts";
-import { type PlanForward, type PlanResolver, RESOLVER_PORT, TRANSLATOR_PORT } from "../plan/contract/dns/resolver.ts";
+import { type PlanForward, type PlanResolver, RESOLVER_PORT, TRANSLATOR_PORT } from "../plan/contract/resolver.ts";
 
 /** The files that dnsmasq reads again on SIGHUP. */
 export interface DnsmasqFiles {

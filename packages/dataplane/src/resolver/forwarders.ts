@@ -3,9 +3,9 @@
 import { type Fault, fault } from "@arctic/core/faults";
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "../base/addresses/cidr.ts";
 import { profileOf } from "../base/path-profiles.ts";
-import type { PlanResolver } from "../plan/contract/dns/resolver.ts";
 import type { HostFaultCode } from "../plan/contract/inspection.ts";
 import { isMeteredPath, type NetworkPlan, type PlanPeer, type PlanRoute } from "../plan/contract/plan.ts";
+import type { PlanResolver } from "../plan/contract/resolver.ts";
 import { atOtherSites, routeTableOf } from "../plan/contract/route-table.ts";
 import type { Probe, ProbeOutcome } from "./canary-probes.ts";
 import { canaryIn } from "./configuration.ts";

@@ -2,7 +2,7 @@
 
 import { Resolver } from "node:dns/promises";
 import { QUERY_TIMING } from "../base/timing/resolver.ts";
-import type { Lookup, LookupRequest } from "../plan/contract/dns/lookup.ts";
+import type { Lookup, LookupRequest } from "../plan/contract/lookup.ts";
 
 /** Any other error of `node:dns` stands for a response that cannot be used. */
 const STATUS_BY_ERROR: Readonly<Record<string, Lookup["status"]>> = {

@@ -1,6 +1,6 @@
 /** The loopback servers that give dnsmasq the answers that it cannot make itself. */
 import { createSocket, type Socket } from "node:dgram";
-import { TRANSLATOR_PORT } from "../plan/contract/dns/resolver.ts";
+import { TRANSLATOR_PORT } from "../plan/contract/resolver.ts";
 import { FAILING_ADDRESS, TRUNCATING_ADDRESS } from "./configuration.ts";
 
 const HEADER_BYTES = 12;

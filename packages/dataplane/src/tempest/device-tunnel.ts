@@ -3,11 +3,11 @@ import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { deviceIpv6Address } from "@arctic/core/match";
 import * as z from "zod";
 import { messageOf } from "../base/linux/log.ts";
-import { readUdpListeners } from "../base/linux/reading/udp-listeners.ts";
 import type { StateDir } from "../base/linux/state-dir.ts";
+import { readUdpListeners } from "../base/linux/udp-listeners.ts";
 import { DEVICE_TUNNEL_TIMING } from "../base/timing/tempest.ts";
 import type { DeviceReport, PlanDevices } from "../plan/contract/plan.ts";
-import { HandshakeLog } from "./devices/handshake-log.ts";
+import { HandshakeLog } from "./handshake-log.ts";
 import type { Wireguard, WireguardPeerStatus } from "./wireguard.ts";
 
 export const DEVICE_KEY_FILE = "device-key.json";

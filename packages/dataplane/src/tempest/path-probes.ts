@@ -9,8 +9,8 @@ import type { DesiredTunnel, DesiredTunnelPeer } from "../plan/desired/desired.t
 import { NFT_TABLE, PATH_PROBE_PORT } from "../plan/desired/names.ts";
 import { fragmentSendersSet, tunnelBytes, UNFRAGMENTED_MTUS } from "../plan/desired/tunnel.ts";
 import { PathMtu, SMALL } from "./path-mtu.ts";
-import { MESSAGE_TYPE, offerMessage, parseMessage, SMALL_BYTES, smallMessage } from "./probes/messages.ts";
-import { Offers } from "./probes/offers.ts";
+import { Offers } from "./plain-offers.ts";
+import { MESSAGE_TYPE, offerMessage, parseMessage, SMALL_BYTES, smallMessage } from "./probe-messages.ts";
 import { isOverLinks, type WireguardEndpoint, type WireguardPeerStatus } from "./wireguard.ts";
 
 /** What the probes use of a path's model. */

@@ -9,7 +9,7 @@ import type { DesiredTunnel, DesiredTunnelPeer } from "../plan/desired/desired.t
 import { EndpointSearch } from "./endpoint-search.ts";
 import { PathProbes, type PathProbesOptions } from "./path-probes.ts";
 import { type LocatedPeer, type OwnKey, PeerKeys, peerKeysSchema } from "./peer-keys.ts";
-import { storedOffersSchema } from "./probes/offers.ts";
+import { storedOffersSchema } from "./plain-offers.ts";
 import { SteadyClock } from "./steady-clock.ts";
 import type { TunnelKey } from "./tunnel-key.ts";
 import {

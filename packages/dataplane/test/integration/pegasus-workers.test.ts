@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pino } from "pino";
 import { afterAll, expect, test } from "vitest";
-import { DroppedValues } from "../../src/base/linux/reading/plausible.ts";
+import { DroppedValues } from "../../src/base/linux/plausible.ts";
 import { FormerWorkers } from "../../src/pegasus/workers/former-workers.ts";
 import { workerCommand } from "../../src/pegasus/workers/worker-command.ts";
 import { WorkerPool, type WorkerPoolOptions } from "../../src/pegasus/workers/worker-pool.ts";

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { openStateDir } from "../../src/base/linux/state-dir.ts";
-import { DEVICE_HANDSHAKES_FILE, HandshakeLog } from "../../src/tempest/devices/handshake-log.ts";
+import { DEVICE_HANDSHAKES_FILE, HandshakeLog } from "../../src/tempest/handshake-log.ts";
 
 const iso = (time: number) => new Date(time).toISOString();
 

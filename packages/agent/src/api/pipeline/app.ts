@@ -11,7 +11,7 @@ import { EventStreams } from "../events/event-streams.ts";
 import { withEtagHeader } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
-import { answerHandshakes } from "../policy/devices/handshakes.ts";
+import { answerHandshakes } from "../policy/device-handshakes.ts";
 import { answerForwarded } from "../relaying/forwarding.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
 import { SeenRecords } from "../relaying/seen-records.ts";

@@ -7,7 +7,7 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { topologyOf } from "../../peer/policy/topology.ts";
 import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
-import { isAbsent, isLapsed, isLockedOut, statesAtEnds } from "./devices/device-ends.ts";
+import { isAbsent, isLapsed, isLockedOut, statesAtEnds } from "./device-ends.ts";
 import {
   familiesDiffer,
   isSameFamily,

@@ -26,7 +26,7 @@ import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { gatewaysWithoutKey } from "../resources/failover-state.ts";
 import { askDataplane } from "../resources/report.ts";
-import { listedDevices, ownerFrom } from "./devices/device-states.ts";
+import { listedDevices, ownerFrom } from "./device-states.ts";
 
 export const deviceHandlers: Pick<
   Handlers,

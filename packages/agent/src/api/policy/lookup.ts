@@ -9,7 +9,7 @@ import { addressSeenFrom, needsResolvers } from "../../gateway/names/plan-resolv
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Call } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
-import { type End, endAt } from "./devices/device-ends.ts";
+import { type End, endAt } from "./device-ends.ts";
 import { endsOf, type NamedEnds, namedEndsOf } from "./named-ends.ts";
 
 export type Lookup = NonNullable<Trace["lookup"]>;

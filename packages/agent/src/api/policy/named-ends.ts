@@ -13,12 +13,12 @@ import { withoutClusterDomain } from "@arctic/core/internal";
 import { knownDevicesOf, located } from "@arctic/planner";
 import { type NameRecord, nameRecordsOf, needsResolvers } from "../../gateway/names/plan-resolver.ts";
 import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
-import { type HostClass, hostClassesOf } from "../../monitoring/overview/host-classes.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";
 import { Problem } from "../http/problem.ts";
 import { bodyOf } from "../resources/service-records.ts";
-import { type End, endAt } from "./devices/device-ends.ts";
+import { type End, endAt } from "./device-ends.ts";
+import { type HostClass, hostClassesOf } from "./host-classes.ts";
 
 export interface NamedEnds {
   /** With the cluster's domain. */

@@ -18,7 +18,7 @@ import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { planFaultOf } from "../resources/peer-state.ts";
 import { askDataplane, hasScope } from "../resources/report.ts";
 import { connectionChecker } from "./check.ts";
-import { type End, isAbsent, isLapsed, isLockedOut, statesAtEnds } from "./devices/device-ends.ts";
+import { type End, isAbsent, isLapsed, isLockedOut, statesAtEnds } from "./device-ends.ts";
 import { asRulesSeeIt, destinationsOf, type Lookup, resolverHop } from "./lookup.ts";
 import { endsOf, isSameFamily, resolverVerdict } from "./named-ends.ts";
 

@@ -1,7 +1,7 @@
 /** The form in which 0.4 exported the faults of a rule. */
 import type { Access } from "../../access/access.ts";
 import type { Gateways } from "../../access/gateways.ts";
-import { faultsOfRule } from "../../access/traffic/obstacles.ts";
+import { faultsOfRule } from "../../access/obstacles.ts";
 import type { Rule } from "../../access/values.ts";
 import { faultText } from "../../faults/fault.ts";
 

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { formatAddress } from "../../base/addresses/cidr.ts";
-import { readUdpListeners } from "../../base/linux/reading/udp-listeners.ts";
 import { isStillOurs, type SysctlJournal, type Sysctls } from "../../base/linux/sysctl.ts";
-import { DNS_PORT } from "../../plan/contract/dns/resolver.ts";
+import { readUdpListeners } from "../../base/linux/udp-listeners.ts";
 import type { NetworkPlan } from "../../plan/contract/plan.ts";
+import { DNS_PORT } from "../../plan/contract/resolver.ts";
 import { disableIpv6Path, type HostInfo, uplinksOf } from "../../plan/desired/host-info.ts";
 import { addressesOn, type HostLink } from "../../plan/desired/host-links.ts";
 import { usesDhcp } from "../../plan/desired/macvlan.ts";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import * as z from "zod";
-import { lenient, nftJsonFrom, nftObjects } from "../../base/linux/reading/tool-json.ts";
 import { type Runner, runOrThrow } from "../../base/linux/runner.ts";
+import { lenient, nftJsonFrom, nftObjects } from "../../base/linux/tool-json.ts";
 import { NFT_TABLE, REPAIR_TABLE, RETURN_PATH_TABLE, UPLINKS_TABLE } from "../../plan/desired/names.ts";
 import type { Expression, ForeignChain } from "./foreign-chain.ts";
 import { chainsFromSave, natPriority } from "./iptables-ruleset.ts";

@@ -19,7 +19,7 @@ import type { DesiredTunnel } from "../../plan/desired/desired.ts";
 import { type HostInfo, uplinksOf } from "../../plan/desired/host-info.ts";
 import { isForeignLink } from "../../plan/desired/host-links.ts";
 import { serviceLinkName } from "../../plan/desired/names.ts";
-import { isPlain } from "../../plan/desired/plain/plain-networks.ts";
+import { isPlain } from "../../plan/desired/plain-networks.ts";
 import { tunnelBytes } from "../../plan/desired/tunnel.ts";
 import {
   clientRouteHop,

@@ -5,7 +5,7 @@ import { connect, type Socket } from "node:net";
 import { basename, join } from "node:path";
 import { createLineReader } from "../../base/line-reader.ts";
 import { HUNG, runsEventLoop, watchForHang } from "../../base/linux/hangs.ts";
-import { DroppedValues } from "../../base/linux/reading/plausible.ts";
+import { DroppedValues } from "../../base/linux/plausible.ts";
 import { forFormerWorker } from "../../compat/pegasus/worker-plan.ts";
 import type { PegasusLog, PegasusPlan } from "../contract.ts";
 import { workerCountsSchema } from "../metrics/worker-counts.ts";

@@ -1,7 +1,7 @@
 import net from "node:net";
 import { hasBbr } from "../../base/linux/bbr.ts";
 import { messageOf } from "../../base/linux/log.ts";
-import { DroppedValues } from "../../base/linux/reading/plausible.ts";
+import { DroppedValues } from "../../base/linux/plausible.ts";
 import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
 import { flowsAtMost } from "../shares/descriptors.ts";
 import { FormerWorkers } from "./former-workers.ts";

@@ -1,6 +1,6 @@
 import { backoffMs } from "@arctic/core/internal/pacing";
 import type { PacketLog } from "../../base/linux/netlink/packet-log.ts";
-import type { DroppedValues } from "../../base/linux/reading/plausible.ts";
+import type { DroppedValues } from "../../base/linux/plausible.ts";
 import type { ExitReport } from "../../plan/contract/exit-report.ts";
 import {
   type LimitedUse,

@@ -7,7 +7,7 @@ import { HUNG, makesProgress, runsEventLoop, watchForHang } from "../../base/lin
 import { libc } from "../../base/linux/libc.ts";
 import { messageOf } from "../../base/linux/log.ts";
 import { openOwnNamespace } from "../../base/linux/namespace.ts";
-import type { DroppedValues } from "../../base/linux/reading/plausible.ts";
+import type { DroppedValues } from "../../base/linux/plausible.ts";
 import { startProcess } from "../../base/linux/runner.ts";
 import { listenUnix } from "../../base/linux/unix-socket.ts";
 import type { LinkTraffic } from "../../base/path-reports.ts";

@@ -10,12 +10,12 @@ import {
   single,
 } from "../../base/addresses/cidr.ts";
 import { forbiddenKindOf } from "../../base/addresses/forbidden-addresses.ts";
-import { DNS_PORT, RESOLVER_ADDRESS } from "./dns/resolver.ts";
 import type { HostFacts } from "./host-facts.ts";
 import { joinsNetworks, type Leg } from "./legs.ts";
 import { policyWithinSite } from "./mapped-addresses.ts";
 import type { RouteKind, RouteMatch } from "./match.ts";
 import type { PlanRoute, PlanService } from "./plan.ts";
+import { DNS_PORT, RESOLVER_ADDRESS } from "./resolver.ts";
 import { type AllowedMatch, atOtherSites, atThisSite, type RouteTable } from "./route-table.ts";
 
 /**

@@ -1,7 +1,7 @@
 import { parsePorts } from "@arctic/core/match";
 import * as z from "zod";
 import { CONNECT_OUTCOMES } from "./connect-outcomes.ts";
-import { planResolverSchema } from "./dns/resolver.ts";
+import { planResolverSchema } from "./resolver.ts";
 import { uplinkSchema } from "./uplinks.ts";
 
 /**

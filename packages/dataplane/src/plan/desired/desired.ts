@@ -4,7 +4,7 @@ import type { SiteReport } from "../contract/gateway-report.ts";
 import type { Finding } from "../contract/inspection.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import type { NumberedService } from "./host-info.ts";
-import type { PlainNetworks } from "./plain/plain-networks.ts";
+import type { PlainNetworks } from "./plain-networks.ts";
 import type { Ruleset } from "./ruleset.ts";
 
 /**

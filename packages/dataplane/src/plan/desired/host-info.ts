@@ -4,7 +4,7 @@ import type { ExitReports } from "../contract/exit-report.ts";
 import type { ExitPolicy, NetworkPlan, PlanService } from "../contract/plan.ts";
 import type { Allocations } from "./allocation.ts";
 import type { HostLink } from "./host-links.ts";
-import type { PlainHistory } from "./plain/plain-networks.ts";
+import type { PlainHistory } from "./plain-networks.ts";
 
 /** The settings of the host's owner. */
 export interface HostConfig {

@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { type Cidr, type IpAddress, isInCidr, networkOf, parseAddress } from "../../base/addresses/cidr.ts";
-import { entriesOf, lenient, listFrom } from "../../base/linux/reading/tool-json.ts";
+import { entriesOf, lenient, listFrom } from "../../base/linux/tool-json.ts";
 import { ALIAS_PREFIX } from "./names.ts";
 
 /** A network interface of the host. This includes the interfaces that the data plane created. */

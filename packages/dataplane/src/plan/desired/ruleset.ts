@@ -2,7 +2,7 @@ import type { Cidr } from "../../base/addresses/cidr.ts";
 import type { HostAccess } from "../contract/mapped-addresses.ts";
 import type { RouteClass, RoutePorts } from "../contract/match.ts";
 import type { AllowedMatch, OwnNetwork } from "../contract/route-table.ts";
-import type { PlainNetworks } from "./plain/plain-networks.ts";
+import type { PlainNetworks } from "./plain-networks.ts";
 
 /** The contents of the inner nftables table, as data. `nft.ts` converts it to text. */
 export interface Ruleset {

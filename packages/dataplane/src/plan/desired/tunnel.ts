@@ -19,7 +19,7 @@ import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo } from "./h
 import { type HostLink, isTunnelLink } from "./host-links.ts";
 import { ENTRY_ROLE, EXIT_ROLE, PLAIN_BIT } from "./mark.ts";
 import { ALIAS_PREFIX, LAST_RESORT_METRIC, PLAIN_TABLE, RULE_PRIORITY, tunnelTable, vxlanName } from "./names.ts";
-import { NO_PLAIN_NETWORKS, type PlainNetworks, plainNetworksOf } from "./plain/plain-networks.ts";
+import { NO_PLAIN_NETWORKS, type PlainNetworks, plainNetworksOf } from "./plain-networks.ts";
 
 /** A peer with a tunnel. */
 export interface TunnelledPeer extends DesiredTunnelPeer {

@@ -1,11 +1,11 @@
 import { type Fault, faultText } from "@arctic/core/faults";
 import { type Cidr, formatCidr, isInCidr, parseAddress } from "../../base/addresses/cidr.ts";
 import type { DesiredSysctl } from "../../base/linux/sysctl.ts";
-import { RESOLVER_PORT, TRANSLATOR_PORT } from "../contract/dns/resolver.ts";
 import type { NetworkFaultCode, SiteReport } from "../contract/gateway-report.ts";
 import { hostFactsOf } from "../contract/host-facts.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
+import { RESOLVER_PORT, TRANSLATOR_PORT } from "../contract/resolver.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { type DesiredKernel, type DesiredObjects, merged } from "../desired/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../desired/desired-from-plan.ts";

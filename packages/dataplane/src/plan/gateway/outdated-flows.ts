@@ -3,9 +3,9 @@ import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../../bas
 import type { TrackedFlow, Tuple } from "../../base/linux/netlink/conntrack.ts";
 import { wasMappedOnHost } from "../../compat/kernel/host-mapping.ts";
 import { type Carried, decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
-import { DNS_PORT, RESOLVER_PORT } from "../contract/dns/resolver.ts";
 import type { HostFacts } from "../contract/host-facts.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
+import { DNS_PORT, RESOLVER_PORT } from "../contract/resolver.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
 import type { HostRoute } from "../desired/host-info.ts";
 import { ENTRY_ROLE, EXIT_ROLE, LABEL, MAPPED_DEVICE_MARK, VETH_ZONE } from "../desired/mark.ts";

@@ -1,13 +1,12 @@
 import { connect, type Socket } from "node:net";
 import type * as z from "zod";
-import { DroppedValues } from "../../base/linux/reading/plausible.ts";
+import { DroppedValues } from "../../base/linux/plausible.ts";
 import type { ActivityReport } from "../../base/path-reports.ts";
 import { CONTROL_CLIENT_TIMING } from "../../base/timing/linux.ts";
 import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../../monitoring/traffic/contract.ts";
-import type { Lookup, LookupRequest } from "../../plan/contract/dns/lookup.ts";
-import type { ResolverReport } from "../../plan/contract/dns/resolver.ts";
 import type { GatewayReport, ProbedMachines } from "../../plan/contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../../plan/contract/inspection.ts";
+import type { Lookup, LookupRequest } from "../../plan/contract/lookup.ts";
 import type { PathRepair } from "../../plan/contract/loss-repair.ts";
 import type {
   DataplaneIdentity,
@@ -16,6 +15,7 @@ import type {
   NetworkPlan,
   Observation,
 } from "../../plan/contract/plan.ts";
+import type { ResolverReport } from "../../plan/contract/resolver.ts";
 import { ControlError, receiveLines, replySchema, resultSchemas } from "./control-protocol.ts";
 
 /**

@@ -8,8 +8,6 @@ import {
   topReportSchema,
   topRequestSchema,
 } from "../../monitoring/traffic/contract.ts";
-import { lookupRequestSchema, lookupSchema } from "../../plan/contract/dns/lookup.ts";
-import { resolverReportSchema } from "../../plan/contract/dns/resolver.ts";
 import { gatewayReportSchema, gatewayRequestSchema } from "../../plan/contract/gateway-report.ts";
 import {
   hostFaultSchema,
@@ -18,6 +16,7 @@ import {
   traceRequestSchema,
   traceSchema,
 } from "../../plan/contract/inspection.ts";
+import { lookupRequestSchema, lookupSchema } from "../../plan/contract/lookup.ts";
 import { pathRepairSchema } from "../../plan/contract/loss-repair.ts";
 import {
   dataplaneIdentitySchema,
@@ -25,6 +24,7 @@ import {
   deviceRequestSchema,
   observationSchema,
 } from "../../plan/contract/plan.ts";
+import { resolverReportSchema } from "../../plan/contract/resolver.ts";
 
 /** Newline-delimited JSON on a unix socket: one reply per request, in any order. */
 

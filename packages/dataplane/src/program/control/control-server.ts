@@ -6,10 +6,9 @@ import { messageOf } from "../../base/linux/log.ts";
 import type { ActivityReport } from "../../base/path-reports.ts";
 import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../../monitoring/traffic/contract.ts";
 import { checkPlan } from "../../plan/contract/check-plan.ts";
-import type { Lookup, LookupRequest } from "../../plan/contract/dns/lookup.ts";
-import type { ResolverReport } from "../../plan/contract/dns/resolver.ts";
 import type { GatewayReport, ProbedMachines } from "../../plan/contract/gateway-report.ts";
 import type { HostFault, Inspection, Trace, TraceRequest } from "../../plan/contract/inspection.ts";
+import type { Lookup, LookupRequest } from "../../plan/contract/lookup.ts";
 import type { PathRepair } from "../../plan/contract/loss-repair.ts";
 import type {
   DataplaneIdentity,
@@ -18,6 +17,7 @@ import type {
   NetworkPlan,
   Observation,
 } from "../../plan/contract/plan.ts";
+import type { ResolverReport } from "../../plan/contract/resolver.ts";
 import { type ControlErrorBody, type ControlReply, receiveLines, requestSchema } from "./control-protocol.ts";
 
 export interface ControlServer {

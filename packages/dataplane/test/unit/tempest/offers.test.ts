@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { MOST_OFFERED } from "../../../src/plan/desired/plain/plain-networks.ts";
-import { digestOf, offerMessage, parseMessage, smallMessage } from "../../../src/tempest/probes/messages.ts";
-import { Offers } from "../../../src/tempest/probes/offers.ts";
+import { MOST_OFFERED } from "../../../src/plan/desired/plain-networks.ts";
+import { Offers } from "../../../src/tempest/plain-offers.ts";
+import { digestOf, offerMessage, parseMessage, smallMessage } from "../../../src/tempest/probe-messages.ts";
 
 const NETWORKS = ["10.1.0.0/24", "10.2.0.128/25", "192.0.2.7/32", "fd00:1::/64", "fd00:2::1/128"];
 

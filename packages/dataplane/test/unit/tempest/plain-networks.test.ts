@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { RouteTable } from "../../../src/plan/contract/route-table.ts";
-import { MOST_OFFERED, plainNetworksOf } from "../../../src/plan/desired/plain/plain-networks.ts";
+import { MOST_OFFERED, plainNetworksOf } from "../../../src/plan/desired/plain-networks.ts";
 
 /** @param networksByPeer the networks at each peer, into which this site's network may connect. */
 function tableWith(networksByPeer: Record<string, string[]>, own: { cidr: string; as?: string }[] = []): RouteTable {

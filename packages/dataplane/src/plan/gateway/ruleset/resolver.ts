@@ -3,7 +3,7 @@
  * and these steps decide which clients reach it.
  */
 import { formatAddress, type IpAddress } from "../../../base/addresses/cidr.ts";
-import { CLIENT_SET, DNS_PORT, RESOLVER_ADDRESS, RESOLVER_PORT } from "../../contract/dns/resolver.ts";
+import { CLIENT_SET, DNS_PORT, RESOLVER_ADDRESS, RESOLVER_PORT } from "../../contract/resolver.ts";
 import { isPlainName } from "../../desired/host-links.ts";
 import type { TableParts } from "../../nftables/nft.ts";
 import { expiring, FAMILIES, FAMILY, intervalSet, setOf } from "../../nftables/nft-objects.ts";

@@ -5,9 +5,9 @@ import { parseAddress } from "@arctic/core/cidr";
 import { DNS_LIMITS, fieldsOf, POLICY_FIELDS, readDnsName, readForwarder } from "@arctic/core/internal";
 import { type Reading, readHost } from "@arctic/core/readers";
 import * as z from "zod";
-import { nextCursor, pageQuery, peerId, readBy, yesOrNo } from "../common/fields.ts";
-import type { Operation } from "../common/operation.ts";
-import { changed, policyDescription, read, type SchemasFor, unique, withoutReply, write } from "../common/policy.ts";
+import { nextCursor, pageQuery, peerId, readBy, yesOrNo } from "./common/fields.ts";
+import type { Operation } from "./common/operation.ts";
+import { changed, policyDescription, read, type SchemasFor, unique, withoutReply, write } from "./common/policy.ts";
 
 /** The name of a server or a domain. */
 export const dnsName = readBy(readDnsName, z.string());

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { readDeviceList } from "../../../src/import/device-list.ts";
-import { readServerFile } from "../../../src/import/server-file.ts";
+import { readDeviceList } from "../../src/import/device-list.ts";
+import { readServerFile } from "../../src/import/server-file.ts";
 
 const key = (seed: number) => Buffer.alloc(32, seed).toString("base64");
 const HEAD = `# Our server\n[Interface]\nPrivateKey = ${key(1)}\nListenPort = 51820\n`;

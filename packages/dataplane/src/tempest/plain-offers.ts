@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import * as z from "zod";
-import { digestOf } from "./messages.ts";
+import { digestOf } from "./probe-messages.ts";
 
 /**
  * Keeps the offers for plain packets that this host and its peers have made to each other. Every small probe and answer

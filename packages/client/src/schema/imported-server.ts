@@ -1,8 +1,8 @@
 /** The key, the port and the preshared keys that a gateway takes over from an existing WireGuard server. */
 
 import * as z from "zod";
-import type { Operation } from "../common/operation.ts";
-import { read, withoutReply, write } from "../common/policy.ts";
+import type { Operation } from "./common/operation.ts";
+import { read, withoutReply, write } from "./common/policy.ts";
 
 /** The most devices in one import. */
 export const MAX_IMPORTED = 5_000;

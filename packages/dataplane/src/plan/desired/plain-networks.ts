@@ -1,17 +1,9 @@
 import { contains, overlaps, without } from "@arctic/core/match";
-import {
-  type Cidr,
-  formatCidr,
-  isInCidr,
-  moved,
-  outermost,
-  Prefixes,
-  parseCidr,
-} from "../../../base/addresses/cidr.ts";
-import { OVERLAY_NETWORK } from "../../../base/addresses/overlay.ts";
-import { joinsNetworks, type Leg } from "../../contract/legs.ts";
-import type { Packet } from "../../contract/match.ts";
-import type { RouteTable } from "../../contract/route-table.ts";
+import { type Cidr, formatCidr, isInCidr, moved, outermost, Prefixes, parseCidr } from "../../base/addresses/cidr.ts";
+import { OVERLAY_NETWORK } from "../../base/addresses/overlay.ts";
+import { joinsNetworks, type Leg } from "../contract/legs.ts";
+import type { Packet } from "../contract/match.ts";
+import type { RouteTable } from "../contract/route-table.ts";
 
 /**
  * Decides which packets travel in plain WireGuard, without VXLAN. WireGuard identifies a peer by a packet's address, so

@@ -1,7 +1,7 @@
 /** Named servers and forwarded domains, as operators sign them. */
-import { parseAddress } from "../../encoding/cidr.ts";
-import { boolean, listOf, matching, optional, text } from "../../encoding/shape.ts";
-import { descriptive, exactly, type FieldTable, restricting, valueShapeOf } from "../fields/table.ts";
+import { parseAddress } from "../encoding/cidr.ts";
+import { boolean, listOf, matching, optional, text } from "../encoding/shape.ts";
+import { descriptive, exactly, type FieldTable, restricting, valueShapeOf } from "./fields/table.ts";
 
 /** A name for one or more addresses. Rules accept the name, and the gateways' resolvers answer for it. */
 export interface NamedServer {

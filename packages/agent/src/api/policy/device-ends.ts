@@ -5,10 +5,10 @@ import type { AnyDevice, Device } from "@arctic/core/access";
 import { lansBehind } from "@arctic/core/access";
 import { isInCidr, parseCidr } from "@arctic/core/cidr";
 import { knownDevicesOf } from "@arctic/planner";
-import type { LocalPeer } from "../../../peer/local-peer.ts";
-import { liveServices } from "../../../peer/policy/live-services.ts";
-import type { ApiContext } from "../../resources/context.ts";
-import { bodyOf } from "../../resources/service-records.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { liveServices } from "../../peer/policy/live-services.ts";
+import type { ApiContext } from "../resources/context.ts";
+import { bodyOf } from "../resources/service-records.ts";
 import { statesOfDevices } from "./device-states.ts";
 
 /** One end of a connection. `device` is present if the address is a device's, or lies in the LAN behind one. */

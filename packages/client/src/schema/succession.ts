@@ -1,8 +1,8 @@
 /** The operations for the only host that the other members can dial: its new address, and its successor. */
 import * as z from "zod";
-import { address, clusterId, licenseRoot, peerId, publicKey, tlsFingerprint } from "../common/fields.ts";
-import type { Operation } from "../common/operation.ts";
-import { base } from "../common/operation.ts";
+import { address, clusterId, licenseRoot, peerId, publicKey, tlsFingerprint } from "./common/fields.ts";
+import type { Operation } from "./common/operation.ts";
+import { base } from "./common/operation.ts";
 
 const document = z.record(z.string(), z.unknown());
 const signature = z.string().max(100);

@@ -4,13 +4,13 @@
  */
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as z from "zod";
-import { parsedCall } from "../../../base/transport/call-text.ts";
-import { capabilitiesOfDataplane } from "../../../compat/dataplane.ts";
-import type { LocalPeer } from "../../../peer/local-peer.ts";
-import { isDown } from "../../../peer/state-report.ts";
-import { callMember } from "../../relaying/forwarding.ts";
-import type { ApiContext } from "../../resources/context.ts";
-import { askDataplane } from "../../resources/report.ts";
+import { parsedCall } from "../../base/transport/call-text.ts";
+import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { isDown } from "../../peer/state-report.ts";
+import { callMember } from "../relaying/forwarding.ts";
+import type { ApiContext } from "../resources/context.ts";
+import { askDataplane } from "../resources/report.ts";
 
 const instant = z.iso.datetime();
 

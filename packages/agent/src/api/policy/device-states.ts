@@ -12,10 +12,10 @@ import {
   policySubjectOf,
   SIGNING_IN_GROUP,
 } from "@arctic/core/access";
-import type { LocalPeer } from "../../../peer/local-peer.ts";
-import { pageOf } from "../../http/page.ts";
-import { type ApiContext, type Handlers, reply } from "../../resources/context.ts";
-import { askHandshakes, type HandshakeAnswer } from "./handshakes.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import { pageOf } from "../http/page.ts";
+import { type ApiContext, type Handlers, reply } from "../resources/context.ts";
+import { askHandshakes, type HandshakeAnswer } from "./device-handshakes.ts";
 
 export const deviceStateHandlers: Pick<Handlers, "listDeviceStates"> = {
   listDeviceStates: async (call) => {

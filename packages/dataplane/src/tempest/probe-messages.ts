@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
-import { addressFromBytes, addressToBytes, formatCidr, maskAddress, parseCidr } from "../../base/addresses/cidr.ts";
-import { MOST_OFFERED } from "../../plan/desired/plain/plain-networks.ts";
+import { addressFromBytes, addressToBytes, formatCidr, maskAddress, parseCidr } from "../base/addresses/cidr.ts";
+import { MOST_OFFERED } from "../plan/desired/plain-networks.ts";
 
 /** The datagrams that gateways exchange inside the tunnel. docs/internals/link-protocol.md describes their format. Pure. */
 

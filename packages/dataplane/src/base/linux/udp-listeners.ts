@@ -1,7 +1,7 @@
 /** Finds the programs' UDP sockets on a port, in /proc/net (proc_net(5)). */
 import { readFileSync } from "node:fs";
 import { endianness } from "node:os";
-import { addressFromBytes, type IpAddress, ipv4Within } from "../../addresses/cidr.ts";
+import { addressFromBytes, type IpAddress, ipv4Within } from "../addresses/cidr.ts";
 
 /**
  * Returns the addresses of the unconnected sockets on a port, in a stable order. A wildcard address has the value 0.

@@ -14,9 +14,9 @@ import {
   rfc3339FromMs,
 } from "@arctic/core";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
-import { createFakeCrypto } from "../fake-crypto.ts";
-import { Schedule } from "../schedule.ts";
-import { createAuthority } from "../world.ts";
+import { createFakeCrypto } from "./fake-crypto.ts";
+import { Schedule } from "./schedule.ts";
+import { createAuthority } from "./world.ts";
 
 const START_AT = Date.UTC(2026, 0, 1);
 

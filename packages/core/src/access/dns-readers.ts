@@ -1,8 +1,8 @@
 /** Reads the names of servers and domains as people write them. */
-import { parseAddress } from "../../encoding/cidr.ts";
-import { readHost } from "../../readers/networks.ts";
-import { accepted, plainText, type Reading, refused } from "../../readers/reader.ts";
-import { DNS_LIMITS, isDnsName } from "./resources.ts";
+import { parseAddress } from "../encoding/cidr.ts";
+import { readHost } from "../readers/networks.ts";
+import { accepted, plainText, type Reading, refused } from "../readers/reader.ts";
+import { DNS_LIMITS, isDnsName } from "./dns.ts";
 
 /** Reads the name of a server or a domain. The result is in lower case, and has no trailing dot. */
 export function readDnsName(given: unknown): Reading<string> {

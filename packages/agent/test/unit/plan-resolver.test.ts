@@ -3,8 +3,8 @@ import { Access, accessDifference, networksOfDevice } from "@arctic/core/access"
 import { parseAddress } from "@arctic/core/cidr";
 import { faultsOfDomain, forwardingRules } from "@arctic/planner";
 import { describe, expect, test } from "vitest";
-import { planResolver } from "../../../src/gateway/names/plan-resolver.ts";
-import { planFromAccess } from "../../../src/gateway/network/plan-from-access.ts";
+import { planResolver } from "../../src/gateway/names/plan-resolver.ts";
+import { planFromAccess } from "../../src/gateway/network/plan-from-access.ts";
 
 const [HQ, LYON, OSLO, CLOUD] = ["hq", "lyon", "oslo", "cloud"] as unknown as [PeerId, PeerId, PeerId, PeerId];
 const lan = (peer: PeerId, cidr: string, as?: string) => ({

@@ -4,15 +4,15 @@ import { isDeepStrictEqual } from "node:util";
 import { MAX_IMPORTED } from "@arctic/client/schema";
 import { failoverOf, wireguardPublicKey } from "@arctic/core/access";
 import { shortNames } from "@arctic/planner";
-import { capabilitiesOfDataplane } from "../../../compat/dataplane.ts";
-import { settingsFor } from "../../../gateway/failover/gateway-keys.ts";
-import type { DeviceService } from "../../../gateway/network/device-files.ts";
-import type { LocalPeer } from "../../../peer/local-peer.ts";
-import type { LocalMetadata } from "../../../storage/store/store.ts";
-import { Problem } from "../../http/problem.ts";
-import type { Call, Handlers } from "../../resources/context.ts";
-import { reply } from "../../resources/context.ts";
-import { askDataplane } from "../../resources/report.ts";
+import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
+import { settingsFor } from "../../gateway/failover/gateway-keys.ts";
+import type { DeviceService } from "../../gateway/network/device-files.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { LocalMetadata } from "../../storage/store/store.ts";
+import { Problem } from "../http/problem.ts";
+import type { Call, Handlers } from "../resources/context.ts";
+import { reply } from "../resources/context.ts";
+import { askDataplane } from "../resources/report.ts";
 
 export const importedServerHandlers: Pick<
   Handlers,

@@ -3,9 +3,9 @@ import type { Delegation as DelegationValue } from "@arctic/core/access";
 import { DELEGATION_LIMITS, isPersonId } from "@arctic/core/internal";
 import type { Reading } from "@arctic/core/readers";
 import * as z from "zod";
-import { cidr, clientId, instant, integer, nextCursor, pageQuery, peerId, readBy } from "../common/fields.ts";
-import type { Operation } from "../common/operation.ts";
-import { changed, policyDescription, policyName, read, unique, withoutReply, write } from "../common/policy.ts";
+import { cidr, clientId, instant, integer, nextCursor, pageQuery, peerId, readBy } from "./common/fields.ts";
+import type { Operation } from "./common/operation.ts";
+import { changed, policyDescription, policyName, read, unique, withoutReply, write } from "./common/policy.ts";
 
 /** The defaults of a delegation's optional fields. */
 export const DELEGATION_DEFAULTS = {

@@ -3,8 +3,8 @@
  * removed.
  */
 import * as z from "zod";
-import type { StateDir } from "../../base/linux/state-dir.ts";
-import type { HandshakeHistory } from "../../plan/contract/plan.ts";
+import type { StateDir } from "../base/linux/state-dir.ts";
+import type { HandshakeHistory } from "../plan/contract/plan.ts";
 
 export const DEVICE_HANDSHAKES_FILE = "device-handshakes.json";
 

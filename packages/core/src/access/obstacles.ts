@@ -1,14 +1,14 @@
 /** Finds the obstacles that keep a valid rule from taking effect, and suggests remedies. */
 
-import { type Cidr, formatCidr, networkOf, parseCidr } from "../../encoding/cidr.ts";
-import { type Fault, fault, faultKey, faultText } from "../../faults/fault.ts";
-import { type Access, isCarried, type ResolvedRule } from "../access.ts";
-import { type Gateway, type Gateways, ownAddressesIn, whyNotCarried } from "../gateways.ts";
-import { contains, formatPorts, overlaps } from "../match.ts";
-import { atItsSite } from "../matches-at-gateway.ts";
-import { gatewayNamedBy } from "../names.ts";
-import type { Selection, Site } from "../sites.ts";
-import type { Rule } from "../values.ts";
+import { type Cidr, formatCidr, networkOf, parseCidr } from "../encoding/cidr.ts";
+import { type Fault, fault, faultKey, faultText } from "../faults/fault.ts";
+import { type Access, isCarried, type ResolvedRule } from "./access.ts";
+import { type Gateway, type Gateways, ownAddressesIn, whyNotCarried } from "./gateways.ts";
+import { contains, formatPorts, overlaps } from "./match.ts";
+import { atItsSite } from "./matches-at-gateway.ts";
+import { gatewayNamedBy } from "./names.ts";
+import type { Selection, Site } from "./sites.ts";
+import type { Rule } from "./values.ts";
 
 /** The global unicast addresses of IPv6 (RFC 4291). */
 const GLOBAL_IPV6: Cidr = { family: 6, network: 1n << 125n, prefix: 3 };

@@ -2,12 +2,12 @@
  * Follows a connection from gateway to gateway, and describes the result. The verdict at each hop comes from the data
  * plane's logic.
  */
-import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../../encoding/cidr.ts";
-import type { PeerId } from "../../identity/id.ts";
-import { type Access, isCarried } from "../access.ts";
-import { type Gateways, whyNotCarried } from "../gateways.ts";
-import type { Traffic } from "../match.ts";
-import type { Site } from "../sites.ts";
+import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
+import type { PeerId } from "../identity/id.ts";
+import { type Access, isCarried } from "./access.ts";
+import { type Gateways, whyNotCarried } from "./gateways.ts";
+import type { Traffic } from "./match.ts";
+import type { Site } from "./sites.ts";
 
 /** A path from one host to another, for a service or into a network. */
 export interface HopLeg {

@@ -1,7 +1,7 @@
 /** Revoked device keys, and conflicts between concurrent edits. */
 import * as z from "zod";
-import { clientId, instant, nextCursor, pageQuery } from "../common/fields.ts";
-import { base, type Operation } from "../common/operation.ts";
+import { clientId, instant, nextCursor, pageQuery } from "./common/fields.ts";
+import { base, type Operation } from "./common/operation.ts";
 
 export const revokedKeySchema = z.object({
   /** base64url. */
