@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { type Agent, createAgent } from "./agent.ts";
-import { commandFromArguments } from "./base/config/command-line.ts";
+import { commandFromArguments, helpText } from "./base/config/command-line.ts";
 import {
   type ConfigResult,
   configFromEnvironment,
@@ -8,7 +8,6 @@ import {
   DEFAULT_CONFIG_PATH,
   notifySettingsFromEnvironment,
 } from "./base/config/config.ts";
-import { helpText } from "./base/config/help.ts";
 import type { AgentConfig } from "./base/config/settings.ts";
 import { systemClock } from "./base/host/clock.ts";
 import { messageOf } from "./base/host/log.ts";

@@ -27,9 +27,9 @@ import { type Config, helpText, readConfig } from "./program/config.ts";
 import { connectDataplane } from "./program/control/control-client.ts";
 import { type ControlHandler, groupId, requireNotRunning, serveControl } from "./program/control/control-server.ts";
 import type { Dataplane, DataplaneOptions } from "./program/dataplane.ts";
+import { startDataplane } from "./program/dataplane.ts";
 import { checkHost, hostTracer, inspectHost } from "./program/inspection.ts";
 import { kernelAccess } from "./program/kernel-access.ts";
-import { startDataplane } from "./program/start-dataplane.ts";
 
 /** The `arctic-dataplane` process: reads the configuration, runs the data plane and its control socket, and stops on a signal. */
 async function main(): Promise<void> {

@@ -4,6 +4,8 @@ import {
   bytesFromBase64url,
   type ClusterId,
   type ClusterNode,
+  type Crypto,
+  createClusterNode,
   type Identity,
   type Input,
   isTombstone,
@@ -13,6 +15,7 @@ import {
   type LiveRecord,
   type Millis,
   type Notice,
+  type Now,
   type PeerBody,
   type PeerId,
   type PeerView,
@@ -36,8 +39,7 @@ import { PeerAddresses } from "../gateway/network/peer-addresses.ts";
 import { type PlanSource, planFromRegistry } from "../gateway/network/plan-from-registry.ts";
 import { plannedPolicyOf, policyOf } from "../gateway/network/policy-cache.ts";
 import type { LocalMetadata, Snapshot, Store } from "../storage/store/store.ts";
-import { createNode, type NodeOptions, rootsOf } from "./create-node.ts";
-import { gatewayReportOf, probesOfTwins } from "./gateway-record.ts";
+import { gatewayReportOf, probesOfTwins, REPORT_KINDS } from "./gateway-record.ts";
 import { logNotice } from "./log-notice.ts";
 import { MoveHold } from "./move-hold.ts";
 import { OwnRecordUpdater } from "./own-record.ts";
@@ -72,6 +74,13 @@ export type PeerNotice = Notice | { readonly type: "services_observed" } | { rea
 const JOIN_LIMIT_MS = 25_000;
 const CALL_LIMIT_MS = 20_000;
 const NOTICE_REPORTED_MS = 3_600_000;
+
+interface NodeOptions {
+  readonly identity: Identity;
+  readonly roots: readonly LicenseRoot[];
+  readonly crypto: Crypto;
+  readonly heartbeatEveryMs: number;
+}
 
 /** A running, bootstrapped peer: its node, its own record, its data plane, and its calls to other peers. */
 export class LocalPeer {
@@ -394,4 +403,35 @@ export class LocalPeer {
       log.error("relay.answer_failed", { peer_id: peer, reason: String(error) });
     }
   }
+}
+
+/** Creates core's node for this host from the stored state. */
+function createNode(options: NodeOptions, stored: Snapshot, startedAt: Now): ClusterNode {
+  const { crypto, identity, roots, heartbeatEveryMs } = options;
+  const { metadata, license } = stored;
+  if (metadata === undefined || license === undefined) throw new Error("the store contains no peer");
+  const acceptKey = metadata.accept_key === undefined ? undefined : bytesFromBase64url(metadata.accept_key);
+  return createClusterNode({
+    crypto,
+    identity,
+    roots: rootsOf(roots, metadata),
+    license,
+    bootId: base64urlFromBytes(crypto.randomBytes(16)),
+    stored,
+    kinds: REPORT_KINDS,
+    heartbeatEveryMs,
+    cluster: metadata.cluster_id,
+    ...(metadata.open_until === undefined
+      ? {}
+      : { open: { until: metadata.open_until, ...(acceptKey === undefined ? {} : { acceptKey }) } }),
+    startedAt,
+  });
+}
+
+/** Returns the configured roots, and the roots that the peer has stored. */
+function rootsOf(
+  configured: readonly LicenseRoot[],
+  { license_root, next_license_root }: LocalMetadata,
+): LicenseRoot[] {
+  return [...configured, ...[license_root ?? [], next_license_root ?? []].flat()];
 }

@@ -2,8 +2,8 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
+import { helpText } from "../../src/base/config/command-line.ts";
 import { configFromEnvironment, configFromFile, notifySettingsFromEnvironment } from "../../src/base/config/config.ts";
-import { helpText } from "../../src/base/config/help.ts";
 import { fileKeyOf, SETTINGS, settingsForNextStart } from "../../src/base/config/settings.ts";
 
 describe("the configuration", () => {

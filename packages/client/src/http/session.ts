@@ -2,6 +2,7 @@ import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } f
 import type { TokenStore } from "../compat/deprecated.ts";
 import type { ClusterIdentity } from "../schema/cluster.ts";
 import type { Operation } from "../schema/common/operation.ts";
+import { problemSchema } from "../schema/common/problem.ts";
 import { type Token, tokenSchema } from "../schema/credential.ts";
 import type { ClusterEvent } from "../schema/event.ts";
 import type { LicenseReply } from "../schema/license.ts";
@@ -14,7 +15,6 @@ import { ApiError, ConnectionError, TlsMismatchError } from "./error.ts";
 import { eventsIn } from "./event-stream.ts";
 import { firstListening, type Trust } from "./opening.ts";
 import { RecentWrites } from "./recent-writes.ts";
-import { jsonOf, problemOf } from "./reply.ts";
 
 /** How a client authenticates itself. Secrets and tokens go only to servers that `trust` accepts. */
 export type ClientAuth =
@@ -377,4 +377,33 @@ function pathOf(operation: Pick<Operation, "path">, parts: Parts): string {
   for (const [name, value] of Object.entries(parts.query ?? {}))
     if (value !== undefined) query.set(name, String(value));
   return query.size === 0 ? path : `${path}?${query}`;
+}
+
+/** Parses the refusal in a reply. The reply may also come from a server that is not an agent. */
+function problemOf(endpoint: string, status: number, text: string): ApiError {
+  try {
+    const parsed = problemSchema.safeParse(JSON.parse(text));
+    if (parsed.success) {
+      const { error, code, details, error_description } = parsed.data;
+      const message = typeof error_description === "string" ? error_description : error;
+      return new ApiError(endpoint, status, code, message, details);
+    }
+  } catch {
+    // Not JSON: reported below.
+  }
+  return new ApiError(
+    endpoint,
+    status,
+    "REPLY_MALFORMED",
+    `${endpoint} answered ${status} without an Arctic problem; is it an agent?`,
+  );
+}
+
+/** Parses the body of a reply. Throws ApiError if it is not JSON. */
+function jsonOf(endpoint: string, text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    throw new ApiError(endpoint, 200, "REPLY_MALFORMED", `${endpoint} did not answer with JSON; is it an agent?`);
+  }
 }

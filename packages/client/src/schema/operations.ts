@@ -8,9 +8,12 @@ import { failoverOperations } from "./device.ts";
 import { historyOperations } from "./event.ts";
 import { healthOperations } from "./health.ts";
 import { importedServerOperations } from "./imported-server.ts";
+import { flowOperations } from "./monitoring/flows.ts";
+import { linkHistoryOperations } from "./monitoring/link-history.ts";
 import { matrixOperations } from "./monitoring/matrix.ts";
-import { monitoringOperations } from "./monitoring/operations.ts";
+import { notificationOperations } from "./monitoring/notifications.ts";
 import { overviewOperations } from "./monitoring/overview.ts";
+import { topOperations } from "./monitoring/top.ts";
 import { nameOperations } from "./names.ts";
 import { peerOperations } from "./peer.ts";
 import { reportOperations } from "./report.ts";
@@ -39,7 +42,10 @@ export const OPERATIONS = {
   ...matrixOperations,
   ...reportOperations,
   ...historyOperations,
-  ...monitoringOperations,
+  ...linkHistoryOperations,
+  ...notificationOperations,
+  ...topOperations,
+  ...flowOperations,
 } as const satisfies Record<string, Operation>;
 
 export type OperationName = keyof typeof OPERATIONS;

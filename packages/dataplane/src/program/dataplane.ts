@@ -36,6 +36,7 @@ import { addressesByService } from "../plan/desired/host-links.ts";
 import { usesDhcp } from "../plan/desired/macvlan.ts";
 import { Resolver } from "../resolver/resolver.ts";
 import type { FoundWireguard } from "../tempest/find-wireguard.ts";
+import { findWireguard } from "../tempest/find-wireguard.ts";
 import { OperationQueue } from "./operation-queue.ts";
 import { PegasusControl, type PegasusControlOptions } from "./pegasus-control.ts";
 import { Tunnels } from "./tunnels.ts";
@@ -396,4 +397,11 @@ export class Dataplane {
       if (!this.#queue.isClosed) this.#options.log.error({ reason: messageOf(error) }, event);
     };
   }
+}
+
+/** Starts a data plane: installs the stored plan's refusing rules, then starts Pegasus, then carries traffic. */
+export async function startDataplane(options: DataplaneOptions): Promise<Dataplane> {
+  const dataplane = new Dataplane(options, await findWireguard(options.runner));
+  await dataplane.start();
+  return dataplane;
 }

@@ -9,7 +9,7 @@ import { openStateDir } from "../../src/base/linux/state-dir.ts";
 import type { PegasusPlan, StartPegasus } from "../../src/pegasus/contract.ts";
 import { type NetworkPlan, networkPlanSchema } from "../../src/plan/contract/plan.ts";
 import type { Dataplane, DataplaneOptions } from "../../src/program/dataplane.ts";
-import { startDataplane } from "../../src/program/start-dataplane.ts";
+import { startDataplane } from "../../src/program/dataplane.ts";
 import { createMemoryRunner, type MemoryRunner } from "../support/memory-runner.ts";
 import { memorySysctls } from "../support/memory-sysctls.ts";
 import { CONFIG, onLan, peer, plan, ROUTED, routed, service } from "./support/example.ts";

@@ -15,6 +15,7 @@ import {
 } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
 import { delegatedGroups } from "@arctic/core/internal";
+import { forbiddenKindOf } from "@arctic/dataplane/internal/addresses";
 import { selectsAny } from "../plan/revoked-keys.ts";
 import { delegationMistakes } from "./delegation-mistakes.ts";
 import {
@@ -183,4 +184,11 @@ function* ruleMistakes(draft: Draft, access: Access): Generator<Mistake> {
     const hint = meant === undefined ? "" : `. For the gateway itself, write ${gatewaySelector(meant)}`;
     yield { edit, code: "INVALID_REQUEST", message: `the rule ${after.name} ${problem}${hint}` };
   }
+}
+
+/** Returns why no exit would carry traffic to the CIDR, or undefined if exits carry it. */
+export function forbiddenRangeText(text: string | undefined): string | undefined {
+  const { family = 4, network: value = 0n, prefix = 0 } = parseCidr(text ?? "") ?? {};
+  const kind = prefix === 0 ? undefined : forbiddenKindOf({ family, value });
+  return kind && `no exit carries traffic to ${text}, because its first address is ${kind}`;
 }

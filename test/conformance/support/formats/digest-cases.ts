@@ -12,8 +12,8 @@ import {
   serviceIdOf,
 } from "@arctic/testkit/core/fixtures.ts";
 import { base64urlFromBytes } from "../../../../packages/core/src/encoding/base64url.ts";
-import { bucketHashes } from "../../../../packages/core/src/gossip/differences.ts";
 import { kindTable } from "../../../../packages/core/src/kinds/kinds.ts";
+import { bucketHashes } from "../../../../packages/core/src/node/dissemination/anti-entropy.ts";
 import { DIGEST_GROUPS } from "../../../../packages/core/src/registry/kind.ts";
 import { recordKey, type SignedRecord } from "../../../../packages/core/src/registry/record.ts";
 import { Registry } from "../../../../packages/core/src/registry/registry.ts";

@@ -7,6 +7,7 @@ import {
   isId,
   isOperatorKeyId,
   isTombstone,
+  LIMITS,
   type LiveRecord,
   type Millis,
   type PeerId,
@@ -14,7 +15,7 @@ import {
   type SignedRecord,
   versionAt,
 } from "@arctic/core";
-import { policySubjectOf } from "@arctic/core/access";
+import { type Policy, policySubjectOf } from "@arctic/core/access";
 import { isEnrolledName } from "@arctic/core/internal";
 import type { Described } from "@arctic/planner";
 import { batchFrom, sentenceOf } from "@arctic/planner";
@@ -24,12 +25,11 @@ import { isApproved } from "../../gateway/network/plan-from-registry.ts";
 import { isReport } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";
-import type { HistoryStore } from "../../storage/history/history-store.ts";
+import type { Gap, HistoryStore } from "../../storage/history/history-store.ts";
 import { clientNames } from "../access/client-names.ts";
 import { operatorOf } from "../access/shared-ticket.ts";
 import { bodyOf } from "../resources/service-records.ts";
 import { causeOf } from "./causes.ts";
-import { gapsRevealedBy } from "./missed.ts";
 import { asSignInChange, ENROLMENT_TYPES, hasPeople } from "./people.ts";
 import { type Subject, serviceSubjectsOf, subjectsOf } from "./subjects.ts";
 
@@ -276,4 +276,29 @@ function summaryOf(
   if (revoked === "license") return `${action} ${type} ${name}, because the license has revoked its author`;
   if (revoked !== undefined) return `${action} ${type} ${name}, because ${nameOf(revoked)} was revoked`;
   return sentenceOf(change, nameOf);
+}
+
+/**
+ * Returns the gaps that these records reveal. A record that is already superseded when it arrives never shows as a
+ * change.
+ */
+function gapsRevealedBy(arrived: readonly SignedRecord[], policy: Policy, now: Millis): Gap[] {
+  return arrived.flatMap((record): Gap[] => {
+    const subject = record.kind === "policy" ? policySubjectOf(record.id) : "";
+    const inForce = /^(network|name|device|rule|server|domain):/.test(subject) ? policy.recordOf(subject) : undefined;
+    if (inForce === undefined) return [];
+    const until = Math.min(now, versionAt(inForce.version));
+    // This record is older than the retention period, so the other peers have erased the records that it replaced.
+    if (versionAt(record.version) < now - LIMITS.retentionMs) return [{ from: 0, until }];
+    const isSameCommand = batchOf(record) !== undefined && batchOf(record) === batchOf(inForce);
+    if (record.version >= inForce.version || isSameCommand) return [];
+    // A discarded version was never part of this peer's configuration.
+    const { discarded = [] } = policy.conflicts.find((conflict) => conflict.subject === subject) ?? {};
+    if (discarded.some(({ changed_at }) => Date.parse(changed_at) === versionAt(record.version))) return [];
+    return [{ from: Math.min(versionAt(record.version), until - 1), until }];
+  });
+}
+
+function batchOf(record: SignedRecord): unknown {
+  return (record as { readonly batch?: unknown }).batch;
 }

@@ -14,15 +14,17 @@ import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
 import { Problem, problemFromError } from "../http/problem.ts";
 import { mergeHandlers } from "../merge/handlers.ts";
-import { monitoringHandlers } from "../monitoring/handlers.ts";
+import { flowHandlers } from "../monitoring/flows.ts";
+import { linkHistoryHandlers } from "../monitoring/link-history.ts";
+import { notificationHandlers } from "../monitoring/notifications.ts";
 import { overviewHandlers } from "../monitoring/overview.ts";
 import { resolverHandlers } from "../monitoring/resolver.ts";
+import { topHandlers } from "../monitoring/top.ts";
 import { approvalHandlers, approveWrite } from "../policy/approvals.ts";
 import { checkHandlers } from "../policy/check.ts";
 import { conflictHandlers } from "../policy/conflicts.ts";
-import { deviceDefaultsHandlers } from "../policy/device-defaults.ts";
 import { deviceStateHandlers } from "../policy/device-states.ts";
-import { deviceHandlers } from "../policy/devices.ts";
+import { deviceDefaultsHandlers, deviceHandlers } from "../policy/devices.ts";
 import { failoverHandlers } from "../policy/failovers.ts";
 import { importedServerHandlers } from "../policy/imported-server.ts";
 import { nameHandlers } from "../policy/names.ts";
@@ -96,7 +98,10 @@ const HANDLERS: Handlers = {
   ...historyHandlers,
   ...loginHandlers,
   ...openTicketHandlers,
-  ...monitoringHandlers,
+  ...linkHistoryHandlers,
+  ...notificationHandlers,
+  ...topHandlers,
+  ...flowHandlers,
 };
 
 /** State that all requests share. */

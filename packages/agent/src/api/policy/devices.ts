@@ -1,5 +1,5 @@
 import { statementsOf } from "@arctic/client/internal";
-import type { Device } from "@arctic/client/schema";
+import type { Device, DeviceDefaults } from "@arctic/client/schema";
 import {
   type AnyDevice,
   type Authored,
@@ -17,7 +17,7 @@ import { emptyDraft } from "../../peer/policy/empty-draft.ts";
 import { clientNames } from "../access/client-names.ts";
 import { enact, enactAll, knowledgeFor } from "../access/enact.ts";
 import { gatewayFault, refuseIfEnrolled, revocationToLift } from "../changes/devices.ts";
-import { etagFor, existing } from "../changes/items.ts";
+import { etagFor, etagOfDefaults, existing } from "../changes/items.ts";
 import { announcementsFor } from "../changes/plan.ts";
 import { enactChange } from "../changes/single.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";
@@ -163,4 +163,16 @@ async function statusOf(call: Call<"listDevices">, devices: readonly DeviceValue
 
 function rangeOf(peer: LocalPeer): string | undefined {
   return deviceRangeOf(emptyDraft(peer));
+}
+
+export const deviceDefaultsHandlers: Pick<Handlers, "getDeviceDefaults" | "putDeviceDefaults"> = {
+  getDeviceDefaults: (call) => reply(defaultsOf(call.peer())),
+  putDeviceDefaults: (call) => {
+    enactChange(call, { type: "device_defaults", value: call.body });
+    return reply(defaultsOf(call.peer()));
+  },
+};
+
+function defaultsOf({ policy }: LocalPeer): DeviceDefaults {
+  return { ...policy.deviceDefaults, etag: etagOfDefaults(policy) } as DeviceDefaults;
 }

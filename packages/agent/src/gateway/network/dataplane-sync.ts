@@ -29,7 +29,6 @@ import { type DataplaneLink, identityOf } from "./dataplane-link.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { type PeerTraffic, PeerTrafficMeter } from "./peer-traffic.ts";
 import { type PacketCounts, type PathLoss, pathLossOf, RecentLoss } from "./recent-loss.ts";
-import { type TrafficPath, trafficPathOf } from "./traffic-path.ts";
 
 type PeerObservation = Observation["peers"][number];
 
@@ -62,6 +61,15 @@ const POLL_MS_PER_SERVICE = 5;
 const DEBOUNCE_MS_PER_SERVICE = 0.1;
 /** An unchanged plan is applied again after this many polls, because Pegasus may have failed to apply it. */
 const REAPPLY_EVERY_POLLS = 60;
+
+/** How traffic reaches a peer. Empty if no link joins this host and the peer. */
+interface TrafficPath {
+  readonly path?: "direct" | "relayed";
+  /** The peer that relays the path. */
+  readonly relay_id?: PeerId;
+  /** Present if UDP does not pass, so that the TCP links carry everything. */
+  readonly udp_over_tcp?: true;
+}
 
 /**
  * Keeps the data plane in sync with the registry by polling: the data plane never calls the agent. Each round connects
@@ -381,4 +389,13 @@ export class DataplaneSync {
     this.#appliedText = undefined;
     this.#options.onObserved();
   }
+}
+
+function trafficPathOf(observed: Observation["peers"][number] | undefined): TrafficPath {
+  const { links_open = 0, relay_id, tunnel } = observed ?? {};
+  const udp = tunnel?.over_links === true ? { udp_over_tcp: true as const } : {};
+  if (links_open === 0) return udp;
+  return relay_id === undefined
+    ? { path: "direct", ...udp }
+    : { path: "relayed", relay_id: relay_id as PeerId, ...udp };
 }

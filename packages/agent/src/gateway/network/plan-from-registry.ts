@@ -10,12 +10,18 @@ import {
   type PeerView,
   type ServiceBody,
 } from "@arctic/core";
-import { approvedRoutes, type GatewayRecords, type Gateways, gatewaysFrom, type Policy } from "@arctic/core/access";
+import {
+  approvedRoutes,
+  failoverOf,
+  type GatewayRecords,
+  type Gateways,
+  gatewaysFrom,
+  type Policy,
+} from "@arctic/core/access";
 import { isDnsName } from "@arctic/core/internal";
-import type { NetworkPlan, PlanPeer, PlanService } from "@arctic/dataplane";
+import type { NetworkPlan, PlanAccess, PlanPeer, PlanService } from "@arctic/dataplane";
 import { type HostPort, hostPortText, parseHostPort } from "../../base/transport/address.ts";
 import type { LocalMetadata } from "../../storage/store/store.ts";
-import { withStandbyDevices } from "../failover/plan-standby.ts";
 import { planResolver } from "../names/plan-resolver.ts";
 import { deviceEndpoints } from "./device-endpoints.ts";
 import { deviceServiceOf } from "./device-files.ts";
@@ -61,6 +67,8 @@ export interface PlanSource {
   /** The port of an imported WireGuard server. */
   readonly devicePort?: number | undefined;
 }
+
+const NO_ACCESS: PlanAccess = { address_sets: [], matches: [], captured: [], networks: [] };
 
 /**
  * Computes the complete desired network state of this host: all services that have an end here, including those derived
@@ -355,4 +363,25 @@ function given<K extends string, V>(key: K, value: V | undefined): { [P in K]?: 
 
 function compareText(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
+}
+
+/**
+ * Adds the devices whose sessions are at other gateways of this host's failover. They may complete a handshake here,
+ * but have no addresses until this host has claimed their sessions. Call it only if this host has the failover's key.
+ * Pure.
+ */
+function withStandbyDevices(
+  access: PlanAccess | undefined,
+  policy: Pick<Policy, "access"> & Partial<Pick<Policy, "devices" | "failovers">>,
+  self: PeerId,
+): PlanAccess | undefined {
+  const gateways = failoverOf(policy.failovers ?? [], self)?.peer_ids ?? [];
+  const inForce = new Set(policy.access.networks.map(({ device }) => device));
+  const peerByKey = new Map(access?.devices?.peers.map((peer) => [peer.public_key, peer]));
+  for (const { name, peer_id, public_key, expires_at } of policy.devices ?? [])
+    if (gateways.includes(peer_id) && inForce.has(name) && !peerByKey.has(public_key))
+      peerByKey.set(public_key, { public_key, cidrs: [], ...(expires_at && { expires_at }) });
+  if (peerByKey.size === 0) return access;
+  const { devices = { masqueraded: [], has_internet: false }, ...rest } = access ?? NO_ACCESS;
+  return { ...rest, devices: { ...devices, peers: [...peerByKey.values()], is_shared: true } };
 }

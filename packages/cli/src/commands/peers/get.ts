@@ -8,8 +8,7 @@ import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { isPeerDown, pickPeer } from "../../session/pick.ts";
 import { linkHistoryText } from "../../view/link-history.ts";
-import { peerFields } from "../../view/peers.ts";
-import { uplinksText } from "../../view/uplinks.ts";
+import { peerFields, uplinksText } from "../../view/peers.ts";
 
 export default class PeersGet extends ClusterCommand {
   static override summary = "Show one peer, and the history of its links.";

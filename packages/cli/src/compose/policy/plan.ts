@@ -1,16 +1,18 @@
 /** Finds the policy that a compose file wants, and lets the planner find the steps. Pure. */
 
 import type { ChangeEffects } from "@arctic/client";
-import { Access } from "@arctic/core/access";
+import { Access, lanNameOf } from "@arctic/core/access";
 import { delegatedGroups } from "@arctic/core/internal";
-import type { ResourceType, State } from "@arctic/planner";
+import type { ResourceType, State, Subject } from "@arctic/planner";
 import {
   accessIn,
   apply,
   diff,
   effects,
   grantsAccess,
+  groupsIn,
   isChanging,
+  itemsOf,
   NO_EFFECTS,
   RESOURCES,
   resourceOf,
@@ -24,7 +26,6 @@ import type { ObservedAccess } from "../../access/observe.ts";
 import { observedState } from "../../access/observe.ts";
 import { withExpiriesForSuspensions } from "../../compat/old-device-edits.ts";
 import { exportedAccess } from "./export.ts";
-import { renamedSubjects } from "./renames.ts";
 import type { Skipped } from "./revoked-keys.ts";
 import { allowedDevices, ruleNarrower } from "./revoked-keys.ts";
 import type { AccessSections, ComposeRule } from "./schema.ts";
@@ -60,6 +61,8 @@ interface File extends AccessSections {
 }
 
 type IdOf = (peer: string) => string | undefined;
+
+type Item = Pick<Subject, "type" | "settings">;
 
 export function planAccess(
   compose: File,
@@ -180,4 +183,31 @@ function abridgedExport({ revision, peers }: File, observed: ObservedAccess | un
   if (omissions.length === 0) return undefined;
   const subjects = subjectsIn(listsIn(accessSectionsSchema.parse(sections), idOf));
   return new Map(subjects.map((subject) => [titleOf(subject), subject]));
+}
+
+/**
+ * A new item in the file renames an item that `--prune` would delete, if it has the same addresses or the same key.
+ * Returns the present subject for each new item that renames one.
+ */
+function renamedSubjects(
+  added: readonly Item[],
+  pruned: readonly Subject[],
+  listed: State,
+  takesRenames: boolean,
+): Map<Item, Subject> {
+  // A renamed network keeps its first name reserved, so it has to go if a group or a device needs that name.
+  const needed = new Set([
+    ...itemsOf(listed, "device").flatMap(({ name }) => [name, lanNameOf(name)]),
+    ...groupsIn(listed),
+  ]);
+  const mayRename = ({ type, id }: Subject) =>
+    type === "device" || (type === "network" && takesRenames && !needed.has(id));
+  const identityOf = ({ type, settings }: Item) => `${type} ${settings.public_key} ${settings.cidr} ${settings.as}`;
+  const prunedByIdentity = Map.groupBy(pruned.filter(mayRename), identityOf);
+  const renamed = new Map<Item, Subject>();
+  for (const item of added) {
+    const former = prunedByIdentity.get(identityOf(item))?.shift();
+    if (former !== undefined) renamed.set(item, former);
+  }
+  return renamed;
 }

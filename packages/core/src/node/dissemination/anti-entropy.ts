@@ -1,10 +1,11 @@
 import * as LIMITS from "../../base/limits.ts";
 import type { Millis } from "../../base/time.ts";
-import { bucketHashes, entriesInDifferingBuckets } from "../../gossip/differences.ts";
+import { base64urlFromBytes } from "../../encoding/base64url.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import type { Range } from "../../gossip/ranges.ts";
 import { partsOfRange, Ranges, rangeOfBucket, shortHashOf } from "../../gossip/ranges.ts";
 import { DIGEST_GROUPS, type DigestGroup } from "../../registry/kind.ts";
+import type { Registry, RegistryEntry } from "../../registry/registry.ts";
 import type { FlowControl } from "../connections/flow-control.ts";
 import { type Link, PerLink, type ReceivedHeartbeat } from "../state/link.ts";
 import { type Attempts, tryAgain } from "../state/retry.ts";
@@ -178,4 +179,17 @@ export class AntiEntropy {
     const hashes = bucketHashes(this.#state.registry, group);
     this.#state.outbox.send(link.id, { type: "buckets", group, hashes, is_answer: isAnswer, has_ranges: true });
   }
+}
+
+/** The first 8 bytes of the hash of each of a group's 256 buckets, base64url. */
+export function bucketHashes(registry: Registry, group: DigestGroup): string[] {
+  return registry.digest(group).shortHashes().map(base64urlFromBytes);
+}
+
+/** The records in the buckets whose hashes differ from the other side's. */
+function entriesInDifferingBuckets(registry: Registry, group: DigestGroup, theirs: readonly string[]): RegistryEntry[] {
+  return bucketHashes(registry, group).flatMap((hash, bucket) => {
+    const keys = hash === theirs[bucket] ? [] : registry.digest(group).keysIn(bucket);
+    return [...keys].flatMap((key) => registry.entry(key) ?? []);
+  });
 }

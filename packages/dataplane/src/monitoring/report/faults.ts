@@ -1,4 +1,6 @@
 import { type Fault, fault } from "@arctic/core/faults";
+import { EXCESS_FAULTS_TIMING } from "../../base/timing/report.ts";
+import { ATTEMPT_RATE, type ExcessClient } from "../../plan/contract/excess.ts";
 import { type HostFault, type HostFaultCode, hostFaultOf } from "../../plan/contract/inspection.ts";
 import { joinsNetworks, type Leg, legsOf } from "../../plan/contract/legs.ts";
 import { type Observed, type PathFaults, pathFaults } from "./service-state.ts";
@@ -46,5 +48,21 @@ function peerFaults({ kernel, pegasus }: Observed, paths: PathFaults, live: read
     const ofLink = pegasus.type === "running" ? paths.link(peerId, isEntry) : [];
     const ofTunnel = kernel.tunnelFault === undefined ? paths.tunnel(peerId) : [];
     return [...ofLink, ...ofTunnel].map((found) => hostFaultOf(found, peerId));
+  });
+}
+
+/** Returns one fault for each client that exceeds its share of Pegasus. Pure. */
+export function excessFaults(clients: readonly ExcessClient[], nowMs: number): Fault<"client_over_share">[] {
+  const byAddress = [...Map.groupBy(clients, ({ address }) => address)].sort(([a], [b]) => a.localeCompare(b));
+  return byAddress.flatMap(([address, reports]) => {
+    const lastAt = Math.max(...reports.map(({ at }) => at));
+    if (nowMs - lastAt > EXCESS_FAULTS_TIMING.reportedMs) return [];
+    // Prefer a worker's reason, because the kernel's samples do not say why it diverts a client.
+    const counted = reports.findLast(
+      ({ resource, at }) => resource !== "rate" && lastAt - at <= EXCESS_FAULTS_TIMING.reportedMs,
+    );
+    const cause = counted?.resource ?? "rate";
+    if (cause !== "rate") return fault("client_over_share", { cause, client: address });
+    return fault("client_over_share", { cause, client: address, per_second: String(ATTEMPT_RATE.perSecond) });
   });
 }

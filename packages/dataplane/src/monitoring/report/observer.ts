@@ -5,8 +5,7 @@ import type { NetworkPlan, Observation } from "../../plan/contract/plan.ts";
 import { ConflictMonitor, type ConflictMonitorOptions } from "../diagnose/find-conflicts.ts";
 import { healthFindings, readHostHealth } from "../diagnose/host-health.ts";
 import { connectionLoopFindings, packetLoopFindings } from "../diagnose/routing-loops.ts";
-import { excessFaults } from "./excess-faults.ts";
-import { faultsFrom } from "./faults.ts";
+import { excessFaults, faultsFrom } from "./faults.ts";
 import { observationFrom } from "./observation.ts";
 import type { Observed, PegasusReport } from "./service-state.ts";
 

@@ -1,5 +1,4 @@
 import { PROBE_BUDGET_TIMING } from "../../base/timing/activity.ts";
-import { MovingRate } from "./moving-rate.ts";
 
 /**
  * Keeps the cost of the probes to one peer proportional to the users' traffic with that peer. Each purpose has its own
@@ -107,5 +106,25 @@ export class ProbeBudget {
 
   #advance(now: number): number {
     return Math.min(BURST_PROBES.most, this.bytesPerMs(now) * BURST_PROBES.perBytePerMs);
+  }
+}
+
+/** An exponentially weighted moving average of a rate. Its integral over time equals the bytes that were added. Pure. */
+class MovingRate {
+  readonly #timeConstantMs: number;
+  #bytesPerMs = 0;
+  #at = 0;
+
+  constructor(timeConstantMs: number) {
+    this.#timeConstantMs = timeConstantMs;
+  }
+
+  add(bytes: number, now: number): void {
+    this.#bytesPerMs = this.bytesPerMs(now) + bytes / this.#timeConstantMs;
+    this.#at = now;
+  }
+
+  bytesPerMs(now: number): number {
+    return this.#bytesPerMs * Math.exp((this.#at - now) / this.#timeConstantMs);
   }
 }

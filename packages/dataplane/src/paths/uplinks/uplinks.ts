@@ -1,8 +1,9 @@
+import { connect } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { formatAddress, type IpAddress } from "../../base/addresses/cidr.ts";
 import { messageOf } from "../../base/linux/log.ts";
-import { UPLINKS_TIMING } from "../../base/timing/uplinks.ts";
+import { TCP_PROBE_TIMING, UPLINKS_TIMING } from "../../base/timing/uplinks.ts";
 import type { ProbeCounts } from "../../pegasus/paths/stun.ts";
 import type { NetworkPlan } from "../../plan/contract/plan.ts";
 import type { UplinkObservation, UplinkSetting, UplinkState } from "../../plan/contract/uplinks.ts";
@@ -18,7 +19,6 @@ import { type HostUplink, hostUplink, sourceFor, type Target, tcpTargets, udpTar
 import { UDP_PACE } from "./monitor.ts";
 import { QuickTable, type QuickTableAccess } from "./quick-table.ts";
 import { UplinkSelector } from "./selector.ts";
-import { askByTcp } from "./tcp-probe.ts";
 import { type Steering, steeringRules } from "./tunnel-steering.ts";
 import { type UdpProbe, UdpProbes } from "./udp-probes.ts";
 import { UplinkRates } from "./uplink-rates.ts";
@@ -355,4 +355,17 @@ export class Uplinks {
       this.#options.log[state === "up" ? "info" : "warn"]({ uplink: name, state, reason }, "uplink_changed");
     }
   }
+}
+
+/**
+ * Connects from one of this host's addresses, and calls `answered` if that succeeds. Closes the connection with a
+ * reset, which takes the fewest packets.
+ */
+function askByTcp(from: string, { address, port }: WireguardEndpoint, answered: () => void): void {
+  const socket = connect({ host: address, port, localAddress: from, timeout: TCP_PROBE_TIMING.connectMs }, () => {
+    socket.resetAndDestroy();
+    answered();
+  });
+  for (const event of ["error", "timeout"]) socket.on(event, () => socket.destroy());
+  socket.unref();
 }

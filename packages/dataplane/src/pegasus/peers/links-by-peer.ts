@@ -3,8 +3,8 @@ import * as TIMERS from "../flows/timers.ts";
 import type { OpenRequest } from "../frames/frame.ts";
 import { LostConnections } from "./lost-connections.ts";
 import type { AuthenticatedSocket } from "./network.ts";
+import type { PeerLinksOptions } from "./peer-links.ts";
 import { PeerLinks } from "./peer-links.ts";
-import type { PeerLinksOptions } from "./peer-links-options.ts";
 
 /**
  * The links to the peers that this worker dials. If a peer's data plane is being replaced, its open flows stay on the

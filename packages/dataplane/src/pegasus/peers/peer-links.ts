@@ -2,10 +2,13 @@ import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";
 import { MAX_CHANNELS, type PeerLink, type Receiver, roleOf } from "../flows/lane.ts";
+import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { Mux } from "../flows/mux.ts";
 import { Session } from "../flows/session.ts";
 import * as TIMERS from "../flows/timers.ts";
+import type { OpenRequest } from "../frames/frame.ts";
 import { ProtocolError } from "../frames/frame.ts";
+import type { Attempt } from "./dial.ts";
 import { confirmAddress, dialPeer, ROUTED } from "./dial.ts";
 import {
   assignUplinks,
@@ -23,10 +26,10 @@ import {
   twinsOf,
   withAddressFirst,
 } from "./link-slot.ts";
-import { MuxWaiters } from "./mux-waiters.ts";
+import type { LostConnections } from "./lost-connections.ts";
+import type { Network } from "./network.ts";
 import { type AuthenticatedSocket, type DialError, isDialError } from "./network.ts";
 import { Outage } from "./outage.ts";
-import type { PeerLinksOptions } from "./peer-links-options.ts";
 import { decodeReply, encodePreface, REPLY_BYTES, SESSION_ID_BYTES } from "./preface.ts";
 import { Renewal } from "./renewal.ts";
 
@@ -38,6 +41,26 @@ import { Renewal } from "./renewal.ts";
 
 /** The maximum number of consecutive dials that may reach the wrong worker of the peer. */
 const MAX_MISDIALS = 64;
+
+/** The dependencies and callbacks that the links to one peer get from their worker. */
+export interface PeerLinksOptions {
+  readonly network: Network;
+  /** The number of this worker. */
+  readonly worker: number;
+  readonly memory: MemoryBudget;
+  /** Whether the links stay open while they are idle. */
+  readonly isKept?: boolean;
+  /** Called when the peer's data plane is being replaced and asks for a new session. */
+  readonly onGoaway?: () => void;
+  /** Returns one attempt to reach the peer over each relay. */
+  readonly viaRelays?: (peer: PegasusPeer) => readonly Attempt[];
+  /** Called when the last link is lost. */
+  readonly onDown?: () => void;
+  /** Keeps the connections of a session that has ended, and reports them to the peer in the next session. */
+  readonly lost?: LostConnections;
+  /** Called for each connection that the peer has lost with an earlier session. */
+  readonly onAbort?: (request: OpenRequest) => void;
+}
 
 export class PeerLinks {
   readonly #options: PeerLinksOptions;
@@ -393,5 +416,38 @@ export class PeerLinks {
     if (slot?.state !== "sleeping" || slot.wakesAt - this.#clock.nowMs() <= delayMs) return;
     slot.cancel();
     this.#sleepFor(at, delayMs);
+  }
+}
+
+/** The flows that wait for a peer's first link. */
+class MuxWaiters {
+  readonly #clock: Clock;
+  /** Each function removes itself when it is called. */
+  readonly #isUrgentByAnswer = new Map<(mux: Mux | undefined) => void, boolean>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  get size(): number {
+    return this.#isUrgentByAnswer.size;
+  }
+
+  get isUrgent(): boolean {
+    return [...this.#isUrgentByAnswer.values()].includes(true);
+  }
+
+  /** Calls `take` once: with the next answer, or with `undefined` after `waitMs`. */
+  add(waitMs: number, take: (mux: Mux | undefined) => void, isUrgent: boolean): void {
+    const answer = (result: Mux | undefined): void => {
+      cancel();
+      if (this.#isUrgentByAnswer.delete(answer)) take(result);
+    };
+    const cancel = this.#clock.after(waitMs, () => answer(undefined));
+    this.#isUrgentByAnswer.set(answer, isUrgent);
+  }
+
+  answer(mux: Mux | undefined): void {
+    for (const answer of [...this.#isUrgentByAnswer.keys()]) answer(mux);
   }
 }

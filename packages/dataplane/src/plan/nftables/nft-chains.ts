@@ -9,7 +9,6 @@ import { deviceMappingChains, deviceMappingRules } from "./device-mapping-chains
 import { DROP_MUTED_INPUT, ENDPOINT_CHAINS, SIGNALS_AND_MUTED_OUTPUT } from "./endpoint-chains.ts";
 import { excessChains, TAKE_EXCESS_SIGNALS } from "./excess-chains.ts";
 import { exitChains, fromNetworks } from "./exit-chains.ts";
-import { hiddenHopChains } from "./hidden-hop.ts";
 import { mappingChains } from "./mapping-chains.ts";
 import { type Chain, entryLookup, FAMILIES, FAMILY, ICMPV6, PRIORITY } from "./nft-objects.ts";
 import {
@@ -38,6 +37,9 @@ import { answerChains, FOLLOW_ANSWER, RETURN_ANSWERS } from "./udp-answers.ts";
 
 const IS_TUNNELLED = `ct state established ct mark & ${markText(PEER_MASK)} != 0 iifname "${VETH.inner.name}"`;
 const TO_HOST = `{ "${VETH.inner.name}", "${VETH.masqueraded.name}" }`;
+
+/** More than the 30 hops that traceroute tries. */
+const HIGHEST_HIDDEN_HOP = 32;
 
 /** Returns all chains of the table. */
 export function chains(ruleset: Ruleset): Chain[] {
@@ -281,5 +283,33 @@ function afterRouting(ruleset: Ruleset): Chain[] {
     },
     ...answerChains(ruleset),
     ...mappingChains(ruleset),
+  ];
+}
+
+/**
+ * Increments a low hop limit to offset the decrement when the inner namespace forwards the packet, so that traceroute
+ * shows each gateway once. nft has no addition, so each value has its own chain.
+ */
+function hiddenHopChains(): Chain[] {
+  const limits = Array.from({ length: HIGHEST_HIDDEN_HOP }, (_, at) => at + 1);
+  const byLimit = `vmap { ${limits.map((limit) => `${limit} : goto hop_${limit}`).join(", ")} }`;
+  return [
+    ...limits.map((limit) => ({
+      name: `hop_${limit}`,
+      rules: [`ip ttl set ${limit + 1}`, `ip6 hoplimit set ${limit + 1}`],
+    })),
+    {
+      name: "hidden_hop",
+      hook: { hook: "prerouting", type: "filter", priority: PRIORITY.filter },
+      rules: [
+        `ip ttl > ${HIGHEST_HIDDEN_HOP} return`,
+        `ip6 hoplimit > ${HIGHEST_HIDDEN_HOP} return`,
+        // Skip the TCP that Pegasus proxies, because Pegasus passes the hop limit on unchanged.
+        "meta l4proto tcp ct state untracked return",
+        "meta l4proto tcp ct mark 0 return",
+        `ip ttl ${byLimit}`,
+        `ip6 hoplimit ${byLimit}`,
+      ],
+    },
   ];
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { formatAddress, type IpAddress } from "../../../src/base/addresses/cidr.ts";
-import { excessFaults } from "../../../src/monitoring/report/excess-faults.ts";
+import { excessFaults } from "../../../src/monitoring/report/faults.ts";
 import { FairShares, MAX_PENDING_ATTEMPTS } from "../../../src/pegasus/shares/fair-shares.ts";
 import { hostFaultOf } from "../../../src/plan/contract/inspection.ts";
 
