@@ -16,7 +16,7 @@ import { ConnectionOrder } from "../splice/connection-order.ts";
 import type { DialSource } from "../splice/dial.ts";
 import { setIpHeader } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import { Splice, type SpliceEnd, type SpliceWatcher } from "../splice/splice.ts";
+import type { Splice, SpliceEnd, SpliceJob, SpliceWatcher } from "../splice/splice.ts";
 import { createFlowFilter, type FlowFilter } from "./flow-filter.ts";
 import { FTP_PORT, mappingFtp } from "./ftp.ts";
 import type { HostAddresses } from "./host-addresses.ts";
@@ -32,6 +32,7 @@ export interface ExitOptions {
   readonly endpoints: EndpointWatch<number>;
   readonly halfOpen: HalfOpenResets;
   limitOf(service: ServiceEnd): Limiter;
+  startSplice(job: SpliceJob): Pick<Splice, "resetBoth">;
 }
 
 interface ExitFlow {
@@ -39,7 +40,7 @@ interface ExitFlow {
   readonly linkFingerprint: string;
   /** The state of the host when the flow was admitted. */
   readonly site: PegasusPlan["site"];
-  readonly splice: Splice;
+  readonly splice: Pick<Splice, "resetBoth">;
 }
 
 export class Exit {
@@ -138,7 +139,7 @@ export class Exit {
       },
     };
     const { metrics } = this.#options;
-    const splice = new Splice({
+    const splice = this.#options.startSplice({
       end: dialFor({ ...request, destination: server }, this.#options.hasInnerNamespace),
       flow: server.port === FTP_PORT ? mappingFtp(flow, server.address, request.destination.address) : flow,
       limit: this.#options.limitOf(service),

@@ -26,6 +26,7 @@ import { PeerNetwork } from "../paths/peer-network.ts";
 import { flowsAtMost } from "../shares/descriptors.ts";
 import { FairShares } from "../shares/fair-shares.ts";
 import { Limiter } from "../splice/limiter.ts";
+import { Splice } from "../splice/splice.ts";
 import type { ServiceRate, ServiceUse } from "./worker-message.ts";
 
 /** The data path of one worker: the entry, the exit, the links to peers, and the counters. */
@@ -105,6 +106,7 @@ export class DataPath {
       shares: this.#shares,
       host: createHostAddresses(() => performance.now()),
       limitOf: (service) => this.#limitOf(service),
+      startSplice: (job) => new Splice(job),
     });
   }
 

@@ -1,8 +1,8 @@
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { formatAddress, parseAddress, parseSocketAddress } from "../../../src/base/addresses/cidr.ts";
 import { forbiddenKindOf } from "../../../src/base/addresses/forbidden-addresses.ts";
 import type { PegasusPlan, PegasusService } from "../../../src/pegasus/contract.ts";
-import { Exit } from "../../../src/pegasus/ends/exit.ts";
+import { Exit, type ExitOptions } from "../../../src/pegasus/ends/exit.ts";
 import { createFlowFilter } from "../../../src/pegasus/ends/flow-filter.ts";
 import type { HostAddresses } from "../../../src/pegasus/ends/host-addresses.ts";
 import { ENDPOINT_KERNEL } from "../../../src/pegasus/ends/kernel-signals.ts";
@@ -14,7 +14,7 @@ import { HalfOpenResets } from "../../../src/pegasus/liveness/half-open-resets.t
 import { FlowMetrics } from "../../../src/pegasus/metrics/flow-metrics.ts";
 import { FairShares } from "../../../src/pegasus/shares/fair-shares.ts";
 import type { Limiter } from "../../../src/pegasus/splice/limiter.ts";
-import * as splices from "../../../src/pegasus/splice/splice.ts";
+import type { SpliceJob } from "../../../src/pegasus/splice/splice.ts";
 import { Time } from "./lines/simulated-network.ts";
 
 const SERVICE = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV";
@@ -256,17 +256,13 @@ describe("the host's owner", () => {
 
 test("one peer cannot use up the descriptors of a worker, however many sessions it has", () => {
   const OTHER = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAW";
-  const jobs: splices.SpliceJob[] = [];
-  class SpliceWithoutSocket {
-    constructor(job: splices.SpliceJob) {
-      jobs.push(job);
-    }
-  }
-  const spy = vi.spyOn(splices, "Splice", "get").mockReturnValue(SpliceWithoutSocket as typeof splices.Splice);
-  onTestFinished(() => spy.mockRestore());
+  const jobs: SpliceJob[] = [];
   const routes = [{ route_id: 1, priority: 0, source_cidr: "11.0.0.0/8", dest_cidr: "10.71.3.0/24" }];
   const { plan, host } = context([exit({ routes }), exit({ routes, peerId: OTHER_PEER, serviceId: OTHER })]);
-  const own = exitOn(host);
+  const own = exitOn(host, (job) => {
+    jobs.push(job);
+    return { resetBoth: () => {} };
+  });
   own.apply(plan);
   let clients = 0n;
   const open = (fingerprint: string, serviceId = SERVICE) => {
@@ -302,12 +298,11 @@ describe("an open flow at an exit", () => {
   /** Opens a flow under the healthy plan. Returns the exit, and the resets of its flows. */
   function openFlow(to: string) {
     const resets: string[] = [];
-    class SpliceWithoutSocket {
-      resetBoth = (code: string) => resets.push(`open: ${code}`);
-    }
-    const spy = vi.spyOn(splices, "Splice", "get").mockReturnValue(SpliceWithoutSocket as never);
-    onTestFinished(() => spy.mockRestore());
-    const own = exitOn({ isHostAddress: (one) => formatAddress(one) === "203.0.113.2", isNeighbour: () => false });
+    const host: HostAddresses = {
+      isHostAddress: (one) => formatAddress(one) === "203.0.113.2",
+      isNeighbour: () => false,
+    };
+    const own = exitOn(host, () => ({ resetBoth: (code) => void resets.push(`open: ${code}`) }));
     const open = () =>
       own.open({ reset: (code: string) => resets.push(`new: ${code}`) } as unknown as Flow, flow({ to }), "aa");
     own.apply(healthy);
@@ -335,8 +330,9 @@ describe("an open flow at an exit", () => {
   });
 });
 
-function exitOn(host: HostAddresses): Exit {
+function exitOn(host: HostAddresses, startSplice: ExitOptions["startSplice"]): Exit {
   return new Exit({
+    startSplice,
     hasInnerNamespace: true,
     endpoints: new EndpointWatch(new Time(), ENDPOINT_KERNEL),
     halfOpen: new HalfOpenResets(new Time(), () => {}),
