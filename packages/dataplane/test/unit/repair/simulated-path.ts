@@ -71,6 +71,7 @@ export class SimulatedPath {
   #wan: Wan = { roundTripMs: 0 };
   #tally = emptyTally();
   #now = 0;
+  #probeDueAt = 0;
   #isLogging = false;
   #isInBurst = false;
   /** The bytes in the bottleneck's queue, or the tokens that its bucket lacks. */
@@ -89,21 +90,26 @@ export class SimulatedPath {
     this.#wan = wan;
     const tally = emptyTally();
     this.#tally = tally;
-    const counts = flows.map((flow, index) => ({ flow, index, dueAt: this.#now, sent: 0, lost: 0 }));
+    const counts = flows.map((flow, index) => ({
+      flow,
+      purposes: { jitter: `jitter ${index}`, loss: `flow ${index}` },
+      dueAt: this.#now,
+      sent: 0,
+      lost: 0,
+    }));
     for (const until = this.#now + seconds * 1000; this.#now < until; this.#now += 1) {
       this.#stepWan();
-      for (const task of this.#tasksByTime.get(this.#now) ?? []) task();
-      this.#tasksByTime.delete(this.#now);
+      const hasRunTasks = this.#runTasks();
       for (const count of counts) {
         if (this.#now < count.dueAt) continue;
         // Jitter keeps the flows from locking to each other's phase.
-        count.dueAt += count.flow.everyMs * (0.5 + this.#random(`jitter ${count.index}`));
+        count.dueAt += count.flow.everyMs * (0.5 + this.#random(count.purposes.jitter));
         for (let packet = 0; packet < (count.flow.packets ?? 1); packet += 1) {
           count.sent += 1;
-          this.#sendPacket(count.flow, `flow ${count.index}`, () => (count.lost += 1));
+          this.#sendPacket(count.flow, count.purposes.loss, () => (count.lost += 1));
         }
       }
-      if (this.#hasRepair) this.#stepRepair();
+      if (this.#hasRepair) this.#stepRepair(hasRunTasks);
     }
     return {
       losses: counts.map(({ sent, lost }) => lost / sent),
@@ -123,23 +129,38 @@ export class SimulatedPath {
     if (this.#random("bursts") < 1 / meanMs) this.#isInBurst = !this.#isInBurst;
   }
 
-  #stepRepair(): void {
+  /** Returns whether any task was due. */
+  #runTasks(): boolean {
+    const tasks = this.#tasksByTime.get(this.#now);
+    if (tasks === undefined) return false;
+    this.#tasksByTime.delete(this.#now);
+    for (const task of tasks) task();
+    return true;
+  }
+
+  /** Like the data plane, this advances the path only after an input, and when a probe is due. */
+  #stepRepair(hasInput: boolean): void {
     const { path } = this;
     const now = this.#now;
     const { bytes, resent, queueMs } = this.#link;
-    if (now % SAMPLE_EVERY_MS === 0 && bytes + resent > 0) {
+    const isSampled = now % SAMPLE_EVERY_MS === 0 && bytes + resent > 0;
+    const isSurveyed = now % SURVEY_EVERY_MS === 0;
+    if (isSampled) {
       const baseMs = this.#wan.roundTripMs;
       const kind = { carriesSmallFlows: true, isBacklogged: false, segmentBytes: 1_400 };
       this.#activity.noteProxied({ sent: bytes, received: 0, isInteractive: false }, now);
       path.noteLink({ ...kind, bytes, resent, baseMs, roundTripMs: baseMs + queueMs }, now);
       this.#link = { bytes: 0, resent: 0, queueMs };
     }
-    if (now % SURVEY_EVERY_MS === 0) {
+    if (isSurveyed) {
       this.#activity.noteTunnel({ ...this.#tunnel }, now);
       path.survey(true, now);
       this.#isLogging = path.loss.needsDuplicates;
     }
-    for (const { number, paddedBytes } of path.loss.advance(now)) this.#sendProbe(number, paddedBytes);
+    if (hasInput || isSampled || isSurveyed || now >= this.#probeDueAt) {
+      for (const { number, paddedBytes } of path.loss.advance(now)) this.#sendProbe(number, paddedBytes);
+      this.#probeDueAt = path.loss.dueAt(now);
+    }
     if (!path.loss.needsDuplicates) return;
     this.#tally.repairedMs += 1;
     this.#tally.repairedAt = Math.min(this.#tally.repairedAt, now);
@@ -206,17 +227,20 @@ export class SimulatedPath {
 
   #after(ms: number, task: () => void): void {
     const at = this.#now + Math.max(1, Math.round(ms));
-    this.#tasksByTime.set(at, [...(this.#tasksByTime.get(at) ?? []), task]);
+    const tasks = this.#tasksByTime.get(at);
+    if (tasks === undefined) this.#tasksByTime.set(at, [task]);
+    else tasks.push(task);
   }
 
   /**
    * Each purpose has its own random sequence, so that probes and duplicates do not change which originals are lost.
    */
   #random(purpose: string): number {
-    const next =
-      this.#randomByPurpose.get(purpose) ??
-      randomFrom(this.#seed + Buffer.from(purpose).reduce((hash, byte) => (hash * 31 + byte) % 1e9, 0));
-    this.#randomByPurpose.set(purpose, next);
+    let next = this.#randomByPurpose.get(purpose);
+    if (next === undefined) {
+      next = randomFrom(this.#seed + Buffer.from(purpose).reduce((hash, byte) => (hash * 31 + byte) % 1e9, 0));
+      this.#randomByPurpose.set(purpose, next);
+    }
     return next(2 ** 32) / 2 ** 32;
   }
 }
