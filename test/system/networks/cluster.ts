@@ -3,11 +3,10 @@
  * through gateway a.
  */
 
-import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import { baseEnvironment } from "@arctic/testkit/base/programs.ts";
 import type { Ran } from "@arctic/testkit/cli/arctic.ts";
+import { WarmCli } from "@arctic/testkit/cli/warm-cli.ts";
 import { type Gateway as Programs, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import type { Program } from "./model/history.ts";
 import { cidrOf, connectedLans, type Gateway, type Host, PROVIDER_DNS, type Setup, uplinkOf } from "./model/layout.ts";
@@ -47,7 +46,10 @@ export async function formCluster(
     setup.hosts.map((host) => [host.name, programsOf(setup, host, agentSettings[host.name] ?? [])]),
   );
   await startProviderDns(sites);
-  const [run, cluster] = await Promise.all([startCommand(sites), startCluster<Gateway>({ world: sites, gateways })]);
+  const cluster = await startCluster<Gateway>({ world: sites, gateways });
+  const cli = new WarmCli(["ip", "netns", "exec", sites.name("wire")]);
+  const run = (line: string, configPath: string): Promise<Ran> =>
+    cli.run(line.split(" "), { ...baseEnvironment(), HOME: sites.folder, NO_COLOR: "1", ARCTIC_CONFIG: configPath });
   const configOf = (gateway: Gateway) => `${sites.folder}/${gateway}.json`;
   const arctic = async (line: string, gateway: Gateway = "a") => {
     const { code, stdout, stderr } = await run(line, configOf(gateway));
@@ -88,24 +90,4 @@ function programsOf(setup: Setup, host: Host, agentSettings: readonly string[]):
     "arctic-agent": { wrapper, settings: { ...ofAgent, LOG_FORMAT: "text" } },
     "arctic-dataplane": { wrapper, settings: { ...ofDataplane, LOG_FORMAT: "text" } },
   };
-}
-
-/** Keeps the CLI loaded in one process on the wire, so that commands take a tenth of the time. */
-async function startCommand(sites: Sites): Promise<(line: string, configPath: string) => Promise<Ran>> {
-  const command = pathOf(`../../../packages/cli/${isBuilt() ? "dist/arctic.js" : "src/arctic.ts"}`);
-  const child = fork(pathOf("../../../testkit/src/cli/warm-process.ts"), [command], {
-    execPath: "ip",
-    execArgv: ["netns", "exec", sites.name("wire"), process.execPath, ...nodeOptions()],
-  });
-  await nextMessage(child);
-  return async (line, configPath) => {
-    const environment = { ...baseEnvironment(), HOME: sites.folder, NO_COLOR: "1", ARCTIC_CONFIG: configPath };
-    child.send({ args: line.split(" "), environment });
-    return (await nextMessage(child)) as Ran;
-  };
-}
-
-async function nextMessage(child: ChildProcess): Promise<unknown> {
-  const [message] = await once(child, "message", { signal: AbortSignal.timeout(100_000) });
-  return message;
 }

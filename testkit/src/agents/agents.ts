@@ -4,6 +4,7 @@ import { join } from "node:path";
 import type { License } from "@arctic/core";
 import { type Bootstrapped, type Client, createClient } from "../../../packages/agent/src/api/client/index.ts";
 import { type Agent, type AgentConfig, type AgentParts, createAgent } from "../../../packages/agent/src/index.ts";
+import { pauseAfter } from "../base/poll.ts";
 import { PRIVATE_ADDRESS } from "./layout.ts";
 
 /** An agent in this process, on loopback with real TLS and SQLite. */
@@ -104,6 +105,7 @@ export function clientOf(test: TestAgent, made: Pick<Bootstrapped, "client_id" |
 
 /** Longer than any operation takes, even on a busy host. */
 const LIMIT_MS = 90_000;
+const FIRST_PAUSE_MS = 50;
 
 /** Waits until the check returns a value other than `undefined` or false, and returns that value. */
 export async function until<T>(
@@ -111,10 +113,11 @@ export async function until<T>(
   check: () => Promise<T | undefined | false> | T | undefined | false,
 ): Promise<T> {
   const endAt = Date.now() + LIMIT_MS;
+  const startedAt = performance.now();
   for (;;) {
     const value = await check();
     if (value !== undefined && value !== false) return value;
     if (Date.now() > endAt) throw new Error(`not within ${LIMIT_MS} ms: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await pauseAfter(performance.now() - startedAt, FIRST_PAUSE_MS);
   }
 }

@@ -1,75 +1,29 @@
-import { type ChildProcess, fork, type SpawnOptions, spawn } from "node:child_process";
+import { type SpawnOptions, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { asUser, baseEnvironment, programArguments } from "../base/programs.ts";
+import { type Ran, WarmCli } from "./warm-cli.ts";
 
 const LIMIT_MS = 50_000;
 /** A home directory for the tests. */
 const HOME = mkdtempSync(join(tmpdir(), "arctic-home-"));
 process.on("exit", () => rmSync(HOME, { recursive: true, force: true }));
 
-export interface Ran {
-  readonly code: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-}
+export type { Ran };
 
-/**
- * Runs the CLI with a clean environment, in a process that keeps the CLI loaded. This takes a tenth of the time of
- * {@link spawnArctic}. Commands run sequentially.
- */
-export function runArctic(args: readonly string[], environment: Readonly<Record<string, string>> = {}): Promise<Ran> {
-  const ran = lastRun.then(() => runWarm(args, cleanEnvironment(environment)));
-  lastRun = ran.catch(() => {});
-  return ran;
-}
-
+const warmCli = new WarmCli();
 let lastRun: Promise<unknown> = Promise.resolve();
-let warmProcess: Promise<ChildProcess> | undefined;
 
-async function runWarm(args: readonly string[], environment: NodeJS.ProcessEnv): Promise<Ran> {
-  warmProcess ??= startWarmProcess();
-  const child = await warmProcess;
-  return new Promise((resolve, reject) => {
-    const end = (act: () => void) => {
-      clearTimeout(timer);
-      child.removeAllListeners();
-      act();
-    };
-    const timer = setTimeout(() => {
-      warmProcess = undefined;
-      child.kill("SIGKILL");
-      end(() => reject(new Error(`arctic ${args.join(" ")} did not end within ${LIMIT_MS} ms`)));
-    }, LIMIT_MS);
-    child.once("message", (ran) => end(() => resolve(ran as Ran)));
-    child.once("exit", (code) => {
-      warmProcess = undefined;
-      end(() => reject(new Error(`arctic ${args.join(" ")} ended its process with ${code}`)));
-    });
-    child.send({ args, environment });
-  });
-}
-
-async function startWarmProcess(): Promise<ChildProcess> {
-  const isBuilt = process.env.ARCTIC_TEST_BUILT === "1";
-  const command = new URL(
-    isBuilt ? "../../../packages/cli/dist/arctic.js" : "../../../packages/cli/src/arctic.ts",
-    import.meta.url,
-  );
-  const child = fork(new URL("./warm-process.ts", import.meta.url), [fileURLToPath(command)], {
-    execArgv: [...(isBuilt ? [] : ["--conditions=arctic-source"]), "--disable-warning=ExperimentalWarning"],
-  });
-  await new Promise((resolve, reject) => {
-    child.once("message", resolve);
-    child.once("exit", () => reject(new Error("the process of the command ended at its start")));
-  });
-  child.removeAllListeners();
-  // The child exits with this process, and must not keep this process alive.
-  child.unref();
-  child.channel?.unref();
-  return child;
+/** Runs the CLI with a clean environment, in a process that keeps the CLI loaded. Commands run sequentially. */
+export async function runArctic(
+  args: readonly string[],
+  environment: Readonly<Record<string, string>> = {},
+): Promise<Ran> {
+  const running = lastRun.then(() => warmCli.run(args, cleanEnvironment(environment)));
+  lastRun = running.catch(() => {});
+  const { code, stdout, stderr } = await running;
+  return { code, stdout, stderr };
 }
 
 /** Runs the CLI with a clean environment in a separate process. */

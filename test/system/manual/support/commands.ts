@@ -1,7 +1,8 @@
+import { poll } from "@arctic/testkit/base/poll.ts";
 import { expect } from "vitest";
 import type { Sites } from "./sites.ts";
 
-const PATIENT = { timeout: 120_000, interval: 500 };
+const WAIT_LIMIT_MS = 120_000;
 
 export async function must(sites: Sites, machine: string, line: string): Promise<string> {
   const { code, output } = await sites.run(machine, line);
@@ -9,5 +10,10 @@ export async function must(sites: Sites, machine: string, line: string): Promise
   return output;
 }
 
-export const eventually = (sites: Sites, machine: string, line: string) =>
-  expect.poll(() => sites.run(machine, line), PATIENT).toMatchObject({ code: 0 });
+/** Repeats a command line until it succeeds. */
+export function eventually(sites: Pick<Sites, "run">, machine: string, line: string): Promise<void> {
+  return poll(WAIT_LIMIT_MS, async () => {
+    const { code, output } = await sites.run(machine, line);
+    return code === 0 ? undefined : `${machine} # ${line}\nexited with ${code}:\n${output}`;
+  });
+}

@@ -1,4 +1,4 @@
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "./commands.ts";
 import type { Sites } from "./sites.ts";
 
 /**
@@ -12,7 +12,6 @@ const BLOCK = /^```console\n([\s\S]*?)^```$|^<!-- until (\S+) # (.+) -->$|^<!-- 
 const TICKET = /\barctic(?:-login)?1:[\w-]{100,}/g;
 /** Values that differ between runs: ids, fingerprints and keys. */
 const VARYING = [/\b[a-z]+_[0-9A-Z]{26}\b/g, /\b[0-9a-f]{64}\b/g, /(?<![\w/-])[\w-]{43}(?![\w-])/g];
-const WAIT_LIMIT_MS = 90_000;
 
 /** The functions that a page calls, by name. */
 export type Actions = Readonly<Record<string, (sites: Sites) => Promise<unknown>>>;
@@ -33,7 +32,7 @@ export async function followPage(sites: Sites, page: string, actions: Actions = 
       continue;
     }
     if (session === undefined) {
-      await until(sites, machine, condition);
+      await eventually({ run: sites.runInShell }, machine, condition);
       continue;
     }
     parts.push(page.slice(end, index), "```console\n");
@@ -51,7 +50,7 @@ async function runStep(sites: Sites, step: string, realByShown: Map<string, stri
   const [, machine, written = "", shown = ""] = /^([\w-]+) # (.+)\n([\s\S]*)$/.exec(step) ?? [];
   if (machine === undefined) throw new Error(`a console block must begin with MACHINE # COMMAND:\n${step}`);
   const line = [...realByShown].reduce((text, [from, to]) => text.replaceAll(from, to), written);
-  const { code, output } = await sites.run(machine, line);
+  const { code, output } = await sites.runInShell(machine, line);
   if (code !== Number(/# exits with (\d+)$/.exec(line)?.[1] ?? 0))
     throw new Error(`${machine} # ${written}\nexited with ${code}:\n${output}`);
   for (const ticket of output.match(TICKET) ?? []) realByShown.set(shortened(ticket), ticket);
@@ -60,16 +59,6 @@ async function runStep(sites: Sites, step: string, realByShown: Map<string, stri
     for (const [at, value] of (shown.match(pattern) ?? []).entries()) realByShown.set(value, real[at] ?? value);
   }
   return withoutSecrets(`${machine} # ${line}\n${shown === "" ? "" : `${output.trimEnd()}\n`}`);
-}
-
-async function until(sites: Sites, machine: string, line: string): Promise<void> {
-  const endsAt = performance.now() + WAIT_LIMIT_MS;
-  for (;;) {
-    const { code, output } = await sites.run(machine, line);
-    if (code === 0) return;
-    if (performance.now() > endsAt) throw new Error(`${machine} # ${line}\nnever succeeded:\n${output}`);
-    await sleep(500);
-  }
 }
 
 const shortened = (ticket: string): string => ticket.replace(/:.*/, ":…");

@@ -3,6 +3,7 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { baseEnvironment } from "@arctic/testkit/base/programs.ts";
 import { launcher } from "@arctic/testkit/cli/arctic.ts";
+import { WarmCli } from "@arctic/testkit/cli/warm-cli.ts";
 import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 
@@ -20,6 +21,9 @@ const MACHINES = ["internet", ...Object.values(LANS), ...Object.keys(UPLINKS)];
 const BRANCHES = ["site-b", "site-c", "new-host"];
 const routerOf = (branch: string): string => `${branch}-nat`;
 const RUNS_ARCTIC = /^(site-.|new-host)$/;
+/** An `arctic` command in which a shell would only split the words. */
+const PLAIN_COMMAND = /^arctic( +[\w./:,=@-]+)+$/;
+const HOME = "/run/root";
 
 /**
  * wg-quick sets resolvers through this program. Debian's resolvconf packages would also take over resolv.conf on the
@@ -88,7 +92,9 @@ export interface Ran {
 }
 
 export interface Sites {
-  /** Runs a command line as root. A machine boots when it is first used. */
+  /** Runs a command line as root, in a new shell. A machine boots when it is first used. */
+  runInShell(machine: string, line: string): Promise<Ran>;
+  /** Like `runInShell`, but a process that keeps the CLI loaded runs an `arctic` command that needs no shell. */
   run(machine: string, line: string): Promise<Ran>;
   /** Returns the path of a script that runs a program on a machine, with the caller's arguments and pipes. */
   programOn(machine: string, program: string): Promise<string>;
@@ -99,13 +105,16 @@ export async function makeSites(layout: Layout = "public"): Promise<Sites> {
   const hidden: readonly string[] = BEHIND_NAT[layout];
   const machines = [...MACHINES, ...hidden.map(routerOf)];
   const world = await makeHosts(machines);
-  const shells = new Map<string, Promise<Shell>>();
-  const run = async (machine: string, line: string): Promise<Ran> => {
+  const bootedByMachine = new Map<string, Promise<Booted>>();
+  const booted = async (machine: string): Promise<Booted> => {
     if (!machines.includes(machine)) throw new Error(`there is no machine ${machine}, only ${machines.join(", ")}`);
-    const shell = shells.get(machine) ?? boot(world, machine);
-    shells.set(machine, shell);
-    return (await shell)(line);
+    const booting = bootedByMachine.get(machine) ?? boot(world, machine);
+    bootedByMachine.set(machine, booting);
+    return booting;
   };
+  const runInShell: Sites["runInShell"] = async (machine, line) => (await booted(machine)).shell(line);
+  const run: Sites["run"] = async (machine, line) =>
+    PLAIN_COMMAND.test(line) ? (await booted(machine)).arctic(line.split(/ +/).slice(1)) : runInShell(machine, line);
   const programOn = async (machine: string, program: string): Promise<string> => {
     const pid = (await run(machine, "cat /run/init.pid")).output.trim();
     const path = `${world.folder}/${machine}-${basename(program)}`;
@@ -125,7 +134,7 @@ export async function makeSites(layout: Layout = "public"): Promise<Sites> {
     await world.destroy();
     throw error;
   }
-  return { run, programOn, destroy: world.destroy };
+  return { run, runInShell, programOn, destroy: world.destroy };
 }
 
 async function wire(world: World<string>, hidden: readonly string[]): Promise<void> {
@@ -156,7 +165,10 @@ async function wire(world: World<string>, hidden: readonly string[]): Promise<vo
   await useCubic(world, [...Object.values(LANS), "laptop"]);
 }
 
-type Shell = (line: string) => Promise<Ran>;
+interface Booted {
+  shell(line: string): Promise<Ran>;
+  arctic(args: readonly string[]): Promise<Ran>;
+}
 
 const PRIVATE_FILES = `mount -t tmpfs tmpfs /run
 for dir in /etc /var/lib; do
@@ -165,25 +177,28 @@ for dir in /etc /var/lib; do
   mkdir -p $dir/arctic
   mount -t tmpfs -o mode=755 tmpfs $dir/arctic
 done
-mkdir /run/arctic /run/root`;
+mkdir /run/arctic ${HOME}`;
 
-async function boot(world: World<string>, machine: string): Promise<Shell> {
+async function boot(world: World<string>, machine: string): Promise<Booted> {
   const script = `${PRIVATE_FILES}; hostname ${machine}; echo $$ >/run/init.pid; echo booted; exec sleep infinity`;
   const init = world.start(machine, "unshare", "--uts", "sh", "-ec", script);
   await init.waitFor(/booted/);
-  const env = { ...baseEnvironment(), PATH: `${world.folder}/bin:${process.env.PATH}`, HOME: "/run/root" };
+  const env = { ...baseEnvironment(), PATH: `${world.folder}/bin:${process.env.PATH}`, HOME };
   const enter = ["--target", String(init.process.pid), "--mount", "--net", "--uts", "bash", "-c"];
-  const shell: Shell = (line) =>
+  const ranOf = (code: number, output: string): Ran => ({ code, output: output.replaceAll(HOME, "/root") });
+  const shell: Booted["shell"] = (line) =>
     new Promise((resolve) => {
       const argv = [...enter, `exec 2>&1 </dev/null; cd; ${line}`];
       execFile("nsenter", argv, { env, timeout: 100_000 }, (error, stdout) =>
-        resolve({
-          code: error === null ? 0 : Number(error.code ?? -1),
-          output: stdout.replaceAll("/run/root", "/root"),
-        }),
+        resolve(ranOf(error === null ? 0 : Number(error.code ?? -1), stdout)),
       );
     });
-  if (!RUNS_ARCTIC.test(machine)) return shell;
+  const cli = new WarmCli(["nsenter", ...enter, `cd ${HOME}; exec "$@"`, "bash"]);
+  const arctic: Booted["arctic"] = async (args) => {
+    const { code, output } = await cli.run(args, env);
+    return ranOf(code ?? -1, output);
+  };
+  if (!RUNS_ARCTIC.test(machine)) return { shell, arctic };
   for (const [program, isReady] of [
     ["arctic-dataplane", "dataplane_started"],
     ["arctic-agent", "agent.listening"],
@@ -191,5 +206,5 @@ async function boot(world: World<string>, machine: string): Promise<Shell> {
     const { code, output } = await shell(startScript(program, isReady));
     if (code !== 0) throw new Error(`${program} did not start on ${machine}:\n${output}`);
   }
-  return shell;
+  return { shell, arctic };
 }
