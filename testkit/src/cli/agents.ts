@@ -13,6 +13,9 @@ const START_LIMIT_MS = 30_000;
 const STOP_LIMIT_MS = 5_000;
 const LISTENING = "agent.listening";
 
+/** Further environment variables of an agent. */
+type Settings = Readonly<Record<string, string>>;
+
 export interface RunningAgent {
   readonly address: string;
   /** Restarts the agent at a port that it does not announce. */
@@ -26,9 +29,10 @@ export async function startAgent(
   rootsPath: string | undefined,
   given?: number,
   advertised?: string,
+  settings: Settings = {},
 ): Promise<RunningAgent> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const start = async () => startOn(given ?? (await freePort()), directory, rootsPath, advertised);
+  const start = async () => startOn(given ?? (await freePort()), directory, rootsPath, advertised, settings);
   // Retry once, because another test's agent may take the free port before this agent binds it.
   return given === undefined ? start().catch(start) : start();
 }
@@ -47,7 +51,8 @@ async function startOn(
   port: number,
   directory: string,
   rootsPath: string | undefined,
-  advertised?: string,
+  advertised: string | undefined,
+  settings: Settings,
 ): Promise<RunningAgent> {
   const address = `127.0.0.1:${port}`;
   const child = spawn(process.execPath, programArguments("arctic-agent"), {
@@ -60,6 +65,7 @@ async function startOn(
       ARCTIC_DATAPLANE_SOCKET: join(directory, "no-dataplane.sock"),
       ARCTIC_ADVERTISE: advertised ?? address,
       ALLOW_LOOPBACK_PEERS: "true",
+      ...settings,
     },
     stdio: ["ignore", "pipe", "pipe"],
   });
@@ -74,7 +80,7 @@ async function startOn(
   }
   const moveBehindNat = async (): Promise<RunningAgent> => {
     await stopChild(child);
-    return startAgent(directory, rootsPath, undefined, PRIVATE_ADDRESS);
+    return startAgent(directory, rootsPath, undefined, PRIVATE_ADDRESS, settings);
   };
   return { address, moveBehindNat, stop: (signal) => stopChild(child, signal) };
 }

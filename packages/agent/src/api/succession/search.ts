@@ -60,7 +60,8 @@ async function meet(peer: LocalPeer, crypto: Crypto, missing: PeerId, address: s
   });
   try {
     const { claim } = await client.getSuccession();
-    if (claim?.tls_fingerprint !== fingerprint) return undefined;
+    if (claim === undefined) return undefined;
+    if (claim.tls_fingerprint !== fingerprint) throw new Error("its claim names another certificate");
     const { cluster, peers } = peer.node;
     if (peers.get(claim.peer_id)?.reachability === "connected" || claim.peer_id === peer.identity.peerId)
       return undefined;

@@ -1,8 +1,7 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { setTimeout as sleep } from "node:timers/promises";
 import type { HandOver, SuccessionClaim } from "@arctic/client/schema";
 import { base64urlFromBytes, createIdentity, nobleCrypto, operatorKeyFrom } from "@arctic/core";
 import { signObject } from "@arctic/core/internal";
@@ -33,7 +32,7 @@ const on = (name: string) =>
     .join(" ");
 const portOf = (name: string) => agents.get(name) && Number(agents.get(name)?.address.split(":")[1]);
 const start = async (name: string, port = portOf(name)) =>
-  agents.set(name, await startAgent(at(name), undefined, port));
+  agents.set(name, await startAgent(at(name), undefined, port, undefined, { LOG_LEVEL: "debug" }));
 
 async function found(name: string, branch: string, cidr: string): Promise<string> {
   const { ticket, cluster_id } = await json(
@@ -51,6 +50,10 @@ const namesAt = async (name: string) => {
     .map((peer) => peer.name)
     .sort();
 };
+
+/** Counts the claims that a member has read, and has refused. */
+const refusalsBy = (name: string) =>
+  readFileSync(at(`${name}/agent.log`), "utf8").match(/peer\.no_successor.*its claim/g)?.length ?? 0;
 
 /** Either end of a link may dial, so a member need not have dialled any peer. */
 function forgetDialledAddresses(name: string): void {
@@ -86,7 +89,7 @@ test("a host at the lost address learns nothing without a valid claim", async ()
   const admin = await json("credentials create --name admin --role admin");
   await json(`credentials delete ${former.client_id} --yes`);
   const { cluster_id } = await json("cluster status");
-  await Promise.all(["hq", "oslo"].map((name) => agents.get(name)?.stop()));
+  await agents.get("hq")?.stop();
   await start("new", portOf("hq"));
 
   const { client, tlsFingerprint } = await openLocalAgent(flagsOf("new"));
@@ -113,13 +116,16 @@ test("a host at the lost address learns nothing without a valid claim", async ()
     signedBy(admin, { tls_fingerprint: "0".repeat(64) }),
   ]) {
     await answers(claim);
-    // Each member asks for each of the two missing peers in turn.
-    await sleep(9_000);
+    // One member comes from each of the merged clusters.
+    await Promise.all(
+      ["lyon", "north"].map((name) => expect.poll(() => refusalsBy(name)).toBeGreaterThan(refusalsBy(name))),
+    );
     expect(await answers(claim)).toEqual([]);
   }
 });
 
 test("the license key replaces a revoked host, the command can be repeated, and an offline member follows", async () => {
+  await agents.get("oslo")?.stop();
   await json(`peers delete hq --yes --url ${flagsOf("lyon").url}`);
   await agents.get("north")?.stop();
   const replace = `peers replace hq ${on("new")} --license-key ${at("hq.key")} --config ${at("new.yaml")} --yes`;
