@@ -20,14 +20,15 @@ export interface SteppedClock {
   stop(): void;
 }
 
-export function startSteppedClock(): SteppedClock {
+/** @param speed how much faster than real time the clock runs on an idle machine */
+export function startSteppedClock(speed = 1): SteppedClock {
   const timers = new Set<{ readonly at: number; readonly callback: () => void }>();
   let elapsedMs = 0;
   vi.useFakeTimers({ toFake: ["Date"] });
   const skip = (durationMs: number) => void vi.setSystemTime(Date.now() + durationMs);
   const steps = setInterval(() => {
-    elapsedMs += STEP_MS;
-    skip(STEP_MS);
+    elapsedMs += speed * STEP_MS;
+    skip(speed * STEP_MS);
     const due = [...timers].filter(({ at }) => at <= elapsedMs).sort((a, b) => a.at - b.at);
     for (const timer of due) if (timers.delete(timer)) timer.callback();
   }, STEP_MS);

@@ -22,6 +22,8 @@ const scoped = rows.flatMap(([name, operation]): [OperationName, Operation & { a
   return scope === undefined ? [] : [[name, { ...operation, access: scope }]];
 });
 
+const UNKNOWN_CLIENT = newOperator().clientId;
+
 /** The tests iterate over the API's route table, so a new route is covered as soon as it has a row. */
 describe("each route of the API", () => {
   let authority: Authority;
@@ -98,7 +100,7 @@ describe("each route of the API", () => {
       .replace("{person_id}", "0".repeat(24))
       .replace("{name}", "web")
       .replace("{id}", made.peer_id)
-      .replace("{client_id}", newOperator().clientId);
+      .replace("{client_id}", UNKNOWN_CLIENT);
 
   it("refuses a token with any wrong part", async () => {
     const gone = await client.createCredential();
@@ -106,9 +108,10 @@ describe("each route of the API", () => {
     const defects = tokenDefects(made, gone, stolenPeerKey(agent.config.stateDir, made.peer_id));
     expect(defects.length).toBeGreaterThan(15);
     const wrong: string[] = [];
-    for (const [name, operation] of guarded) {
-      for (const defect of defects) {
-        const { status, code, error } = await send(operation, { token: await defect.token() });
+    for (const defect of defects) {
+      const token = await defect.token();
+      for (const [name, operation] of guarded) {
+        const { status, code, error } = await send(operation, { token });
         if (status !== 401 || code !== defect.code) wrong.push(`${name}, ${defect.name}: ${status} ${code} ${error}`);
       }
     }

@@ -79,7 +79,7 @@ async function enrolled(login: string, groups = ["corp-staff"]): Promise<PageVis
 }
 
 beforeAll(async () => {
-  clock = startSteppedClock();
+  clock = startSteppedClock(4);
   dataplane.devicePort = 51_841;
   dataplane.deviceReport = { history: { handshakes: {}, complete_since: new Date(0).toISOString() } };
   otherDataplane.devicePort = 51_841;

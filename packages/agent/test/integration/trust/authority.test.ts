@@ -7,8 +7,10 @@ import { type Authority, createAuthority } from "@arctic/testkit/agents/authorit
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { crypto, foundedFor, newIdentity, newOperator, recordOf } from "@arctic/testkit/agents/records.ts";
 import { createTokenForge, operatorOf } from "@arctic/testkit/agents/tokens.ts";
-import { afterEach, describe, expect, it } from "vitest";
+import { startSteppedClock } from "@arctic/testkit/doubles/stepped-clock.ts";
+import { afterEach, describe, expect, it, onTestFinished } from "vitest";
 import { WebSocketServer } from "ws";
+import { systemClock } from "../../../src/base/host/clock.ts";
 import { push, startBareMember, stealMember } from "../../helpers/bare-member.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 
@@ -17,8 +19,8 @@ afterEach(async () => {
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
 });
 
-async function clusterOf(size: number): Promise<TestCluster> {
-  const cluster = await startLoopbackCluster(size);
+async function clusterOf(size: number, clock = systemClock): Promise<TestCluster> {
+  const cluster = await startLoopbackCluster(size, () => ({ clock }));
   cleanups.push(() => cluster.remove());
   return cluster;
 }
@@ -95,8 +97,8 @@ describe("an outsider without a license", () => {
 
 describe("a member", () => {
   /** Starts a cluster whose last member's key was stolen, with a service between the other two members. */
-  async function betrayed() {
-    const cluster = await clusterOf(3);
+  async function betrayed(clock = systemClock) {
+    const cluster = await clusterOf(3, clock);
     const a = cluster.at(0);
     const b = cluster.at(1);
     const c = cluster.at(2);
@@ -162,7 +164,10 @@ describe("a member", () => {
   });
 
   it("cannot admit peers", async () => {
-    const { cluster, a, b, thief, say, by, record } = await betrayed();
+    // A member lets a stranger wait a minute for its admission.
+    const clock = startSteppedClock(10);
+    onTestFinished(clock.stop);
+    const { cluster, a, b, thief, say, by, record } = await betrayed(clock);
     const own = newOperator();
     const link = thief.driver.node.peers.get(a.made.peer_id)?.link;
     const sybils = Array.from({ length: 300 }, newIdentity);
