@@ -9,6 +9,9 @@ import { packagesOfFiles, packagesOfTier, selectedFiles, VITEST } from "./suppor
 /** The projects of `npm run test:fast`. They need no root, and run no long search. */
 const FAST_PROJECTS = ["unit", "architecture"];
 
+/** They print the progress, print the failures, and write the report that `conclude` counts. */
+const REPORTERS = ["./scripts/support/test-progress.mjs", "minimal", "json"];
+
 /**
  * `npm test [-- VITEST ARGUMENTS]` runs the default tier, or the given files or projects of any tier. `--system` runs
  * the system tier, and `--fast` the quick projects. The output ends with the line `N passed, N failed`. If tests were
@@ -32,7 +35,7 @@ await main(async () => {
   }
   return withTestFolder(async (folder) => {
     const report = join(folder, "report.json");
-    const reporters = ["--reporter=default", "--reporter=json", `--outputFile.json=${report}`];
+    const reporters = [...REPORTERS.map((name) => `--reporter=${name}`), `--outputFile.json=${report}`];
     const code = await runPinnedNode([VITEST, "run", ...reporters, ...args]);
     return conclude(code, readReport(report));
   });

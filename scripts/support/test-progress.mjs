@@ -1,0 +1,51 @@
+/** A reporter for vitest that shows how far a run has come. Vitest's `minimal` reporter shows the failures. */
+
+/** A log gets a line for each such share of the files. A terminal redraws one line instead. */
+const LOGGED_SHARE = 0.1;
+const ERASE_LINE = "\r\u001b[K";
+
+export default class ProgressReporter {
+  #isTerminal = process.stdout.isTTY === true;
+  #startedAt = performance.now();
+  #files = { done: 0, all: 0 };
+  #tests = { passed: 0, failed: 0 };
+  #loggedSteps = 0;
+
+  onTestRunStart(specifications) {
+    this.#files.all = specifications.length;
+  }
+
+  onTestCaseResult(test) {
+    const { state } = test.result();
+    if (state in this.#tests) this.#tests[state] += 1;
+    if (this.#isTerminal) this.#draw();
+  }
+
+  /** Runs before the `minimal` reporter, which may print this file's failures. */
+  onTestModuleEnd(file) {
+    this.#files.done += 1;
+    if (this.#isTerminal) {
+      if (file.ok()) this.#draw();
+      else process.stdout.write(ERASE_LINE);
+      return;
+    }
+    const steps = Math.floor(this.#files.done / this.#files.all / LOGGED_SHARE);
+    if (steps > this.#loggedSteps && this.#files.done < this.#files.all) process.stdout.write(`${this.#text()}\n`);
+    this.#loggedSteps = steps;
+  }
+
+  onTestRunEnd() {
+    if (this.#isTerminal) process.stdout.write(ERASE_LINE);
+  }
+
+  #draw() {
+    process.stdout.write(`${ERASE_LINE}${this.#text()}`);
+  }
+
+  #text() {
+    const { done, all } = this.#files;
+    const { passed, failed } = this.#tests;
+    const seconds = Math.round((performance.now() - this.#startedAt) / 1000);
+    return `… ${done} of ${all} files after ${seconds} s: ${passed} tests passed, ${failed} failed`;
+  }
+}
