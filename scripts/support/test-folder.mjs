@@ -1,7 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, join } from "node:path";
 import { note } from "./progress.mjs";
 import { capture } from "./run.mjs";
 
@@ -10,6 +10,8 @@ export async function withTestFolder(work) {
   const folder = mkdtempSync(join(tmpdir(), "arctic-test-"));
   process.env.TMPDIR = folder;
   process.env.ARCTIC_TEST_BUILT = "1";
+  // Prefer the programs that the set-up has installed. A version manager's python3 also takes several times as long to start.
+  process.env.PATH = ["/usr/bin", process.env.PATH].join(delimiter);
   // Some programs run as another user, who must be able to reach a folder in here.
   chmodSync(folder, 0o711);
   // Share a compile cache, because the tests start the same programs hundreds of times, as several users.
