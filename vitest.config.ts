@@ -1,7 +1,8 @@
 import { availableParallelism } from "node:os";
+import { join } from "node:path";
 import { defineConfig, type TestProjectInlineConfiguration } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
-import { filesOf, PROJECTS, type Project, TIERS } from "./test/tiers.ts";
+import { filesOf, findFiles, PROJECTS, type Project, SLOW_FILES, TIERS } from "./test/tiers.ts";
 
 /** `scripts/test.mjs` chooses the tier. Without a tier, arguments select among all files. */
 const tier = TIERS.find((name) => name === process.env.ARCTIC_TEST_TIER);
@@ -15,29 +16,24 @@ const SCHEDULING = {
   waiting: { maxWorkers: Math.min(2 * cores, 12), sequence: { groupOrder: 1 } },
 };
 
-/** These files take longest. If one of them started last, the other workers would have nothing to do. */
-const LONGEST = /\/test\/system\/(quickstart|gateway\/gateway|failures\/failures)\.test/;
-const LONG =
-  /\/system\/(manual|reports)\/|\/(pegasus|devices|disk-full|custom-records|gateway|dhcp|exit-policy|dataplane|running-cluster|dashboard|advice|networks|access|loss-repair|tunnel-key|conflicts|first-cluster|authority|faults)\.test/;
-
-class LongFirst extends BaseSequencer {
+/** Starts the slow files first. If one of them started last, the other workers would have nothing to do. */
+class SlowFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rank = ({ moduleId }: TestSpecification): number => {
-      if (LONGEST.test(moduleId)) return 0;
-      return LONG.test(moduleId) ? 1 : 2;
-    };
+    const slow = new Set(findFiles(SLOW_FILES).map((path) => join(import.meta.dirname, path)));
+    const rank = ({ moduleId }: TestSpecification): number => (slow.has(moduleId) ? 0 : 1);
     return (await super.sort(files)).sort((a, b) => rank(a) - rank(b));
   }
 }
 
 function configure(project: Project): TestProjectInlineConfiguration {
   return {
-    resolve: { conditions: ["arctic-source"] },
-    ssr: { resolve: { conditions: ["arctic-source"] } },
     test: {
       name: project.name,
       include: filesOf(project, tier),
       environment: "node",
+      // Node loads the sources itself. Vite's module runner would turn each use of an import into a call of a getter.
+      experimental: { viteModuleRunner: false, nodeLoader: false },
+      execArgv: ["--conditions=arctic-source", "--disable-warning=ExperimentalWarning"],
       env: { ARCTIC_TEST_LAYOUT: project.layout ?? process.env.ARCTIC_TEST_LAYOUT ?? "" },
       // The files of a worker share its process, which loads the sources once.
       isolate: false,
@@ -52,7 +48,7 @@ function configure(project: Project): TestProjectInlineConfiguration {
 
 export default defineConfig({
   test: {
-    sequence: { sequencer: LongFirst },
+    sequence: { sequencer: SlowFirst },
     projects: PROJECTS.map(configure),
   },
 });

@@ -84,18 +84,36 @@ export const SYSTEM_TIER: readonly string[] = [
   "examples/{react,registry}/*.test.ts",
   "test/browser/{devices,input,own-changes,tabs,team-tabs,traffic}.test.ts",
   "test/browser/{company,late-responses,link-history,names,people}.test.ts",
-  "packages/agent/test/integration/{clock-skew,faults,kills,restore}.test.ts",
+  "packages/agent/test/integration/{clock-skew,faults,kills,process,restore}.test.ts",
   "packages/agent/test/integration/trust/{authority,change-sets,conflicts,gateways,peer-removal,stolen-key}.test.ts",
-  "packages/agent/test/integration/api/history.test.ts",
-  "packages/cli/test/integration/{credentials,interrupted,join,second-day}.test.ts",
-  "packages/cli/test/integration/operator/{change-sets,device-files,export,failover,fields,help-desk}.test.ts",
+  "packages/agent/test/integration/api/{history,relay}.test.ts",
+  "packages/cli/test/integration/{credentials,interrupted,join,second-day,shared-tickets}.test.ts",
+  "packages/cli/test/integration/moving/*.test.ts",
+  "packages/cli/test/integration/operator/{change-sets,costs,device-files,export,failover,fields,help-desk}.test.ts",
   "packages/cli/test/integration/operator/{load-balancer,merge,offboarding,plans,removal,rights}.test.ts",
+  "packages/cli/test/integration/operator/{names,name-diagnosis,sign-in}.test.ts",
   "packages/cli/test/integration/planner/*.test.ts",
-  "packages/dataplane/test/integration/pegasus-splice.test.ts",
+  "packages/dataplane/test/integration/{pegasus-paths,pegasus-splice}.test.ts",
+  "packages/host/test/integration/{deploys,fleet,join}.test.ts",
   MANY_NODES,
-  "test/revocation/revocation.test.ts",
-  "test/simulation/storm.test.ts",
   "packages/team/test/integration/quick-start.test.ts",
+  // The longer seeded searches.
+  "packages/core/test/property/arrival-order.test.ts",
+  "packages/dataplane/test/unit/repair/{no-harm,path-loss}.test.ts",
+  "test/{attacks,fuzz,revocation}/*.test.ts",
+  "test/conformance/second-implementation.test.ts",
+  "test/simulation/{simulation,storm,fleet/fleet,team/team}.test.ts",
+];
+
+/** The files that take longest in their tier. They start first. */
+export const SLOW_FILES: readonly string[] = [
+  "packages/agent/test/integration/sign-in/gateway.test.ts",
+  "packages/team/test/integration/team.test.ts",
+  "test/browser/dashboard.test.ts",
+  "test/revocation/revocation.test.ts",
+  "test/system/{quickstart,gateway/gateway,failures/failures,reports/reports,networks/networks}.test.ts",
+  "test/system/manual/{manual,behind-nat,through-branch,headquarters,active-directory}.test.ts",
+  "packages/dataplane/test/system/{pegasus,uplinks/metered,pegasus/other-user,tempest/first-packets}.test.ts",
 ];
 
 /** The system test that `npm test` runs: a cluster that carries real traffic. */

@@ -15,7 +15,7 @@ export const VITEST = "node_modules/vitest/vitest.mjs";
 
 /** @type {Need[]} */
 const NEEDS = [
-  { packages: ["python3", "python3-cryptography"], files: /second-implementation/ },
+  { packages: ["python3", "python3-cryptography"], files: /second-implementation/, isSystemOnly: true },
   {
     packages: ["chromium"],
     files: /test\/browser\/|test\/system\/reports\/|manual\/sign-in|custom-records|quick-start/,

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { filesOf, findFiles, PROJECTS, REAL_CLUSTER, SYSTEM_TIER, TIERS, type Tier } from "../tiers.ts";
+import { filesOf, findFiles, PROJECTS, REAL_CLUSTER, SLOW_FILES, SYSTEM_TIER, TIERS, type Tier } from "../tiers.ts";
 
 /** A project with a layout repeats files of the other projects. */
 const filesIn = (tier: Tier) =>
@@ -11,8 +11,8 @@ test("every test file runs exactly once, in npm test or in npm run test:system",
   expect(TIERS.flatMap(filesIn).sort()).toEqual(all.sort());
 });
 
-test("each entry of the system tier names an existing file", () => {
-  expect(SYSTEM_TIER.filter((pattern) => findFiles([pattern]).length === 0)).toEqual([]);
+test("each entry of the system tier, and of the slow files, names an existing file", () => {
+  expect([...SYSTEM_TIER, ...SLOW_FILES].filter((pattern) => findFiles([pattern]).length === 0)).toEqual([]);
 });
 
 test("npm test covers every package, and a real cluster", () => {
