@@ -1,4 +1,5 @@
 import { readFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { folderCycles, sizeReport } from "./support/folder-checks.mjs";
 import { packageNames } from "./support/packages.mjs";
@@ -8,10 +9,20 @@ import { pathsOfThisMachine, resolvedAddresses, unusedRequiredPackages } from ".
 import { capture, pathOfPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
-/** `npm run check`: static checks of the code. Runs all of them, then exits 1 if any failed. */
+/** TypeScript 7 checks five times as fast. The build and the other tools need the compiler API of TypeScript 6. */
+const TSC = "typescript-native/bin/tsc";
+
+/**
+ * `npm run check`: static checks of the code. Exits with 1 if any failed. The quick checks need no build, and the
+ * others run only if they pass.
+ */
 await main(async () => {
-  await setup();
-  const failures = await inParallel(checks(), 2);
+  await setup({ build: false });
+  const failures = await inParallel(quickChecks(), availableParallelism());
+  if (failures.length === 0) {
+    await setup();
+    failures.push(...(await inParallel(slowChecks(), availableParallelism())));
+  }
   process.stdout.write(sizeReport());
   for (const { message, output } of failures) process.stderr.write(`\n── ${message}\n${output.trimEnd()}\n`);
   process.stdout.write(
@@ -22,11 +33,22 @@ await main(async () => {
   return failures.length === 0 ? 0 : 1;
 });
 
-/** Lists the checks, slow checks first. Each `find` resolves to undefined, or to the text of its failure. */
-function checks() {
+/** Each `find` resolves to undefined, or to the text of its failure. */
+function quickChecks() {
   return [
-    { message: "types of everything (tsc)", find: tool("typescript/bin/tsc", "-p", ".") },
-    { message: "types of core alone (tsc)", find: tool("typescript/bin/tsc", "-p", "packages/core") },
+    { message: "types of everything (tsc)", find: tool(TSC, "-p", ".") },
+    { message: "types of core alone (tsc)", find: tool(TSC, "-p", "packages/core") },
+    { message: "style (biome)", find: tool("@biomejs/biome/bin/biome", "check", "--error-on-warnings", ".") },
+    { message: "no path of this machine in a tracked file", find: pathsOfThisMachine },
+    { message: "no address in the lock file", find: resolvedAddresses },
+    { message: "the eight required packages are in use", find: unusedRequiredPackages },
+    { message: "no cycle between folders", find: folderCycles },
+  ];
+}
+
+/** The slowest come first. */
+function slowChecks() {
+  return [
     {
       message: "imports between folders (dependency-cruiser)",
       find: tool("dependency-cruiser/bin/dependency-cruiser.mjs", "packages", "--config"),
@@ -55,11 +77,6 @@ function checks() {
       message: `${name}'s reference from its comments (typedoc)`,
       find: tool("typedoc/bin/typedoc", "--options", `packages/${name}/typedoc.json`, "--emit", "none"),
     })),
-    { message: "style (biome)", find: tool("@biomejs/biome/bin/biome", "check", "--error-on-warnings", ".") },
-    { message: "no path of this machine in a tracked file", find: pathsOfThisMachine },
-    { message: "no address in the lock file", find: resolvedAddresses },
-    { message: "the eight required packages are in use", find: unusedRequiredPackages },
-    { message: "no cycle between folders", find: folderCycles },
   ];
 }
 

@@ -5,6 +5,9 @@ import { join } from "node:path";
 import ts from "typescript";
 import { root } from "../support/pinned-node.mjs";
 
+/** Every comparison needs the same declarations of Node and of other libraries, which are most of the work. */
+const libraryFileByPath = new Map();
+
 /** Returns one line for each breaking change. An addition is breaking only if a caller now has to supply it. */
 export function breakingChanges(released, present) {
   const folders = [join(root, "surface", "released"), join(root, "surface", "present")];
@@ -17,6 +20,12 @@ export function breakingChanges(released, present) {
   const host = ts.createCompilerHost(parsed);
   host.readFile = (path) => texts.get(path) ?? ts.sys.readFile(path);
   host.fileExists = (path) => texts.has(path) || ts.sys.fileExists(path);
+  const parse = host.getSourceFile;
+  host.getSourceFile = (path, ...rest) => {
+    if (texts.has(path)) return parse(path, ...rest);
+    if (!libraryFileByPath.has(path)) libraryFileByPath.set(path, parse(path, ...rest));
+    return libraryFileByPath.get(path);
+  };
   host.directoryExists = undefined;
   host.getCurrentDirectory = () => root;
   const program = ts.createProgram(indexes, parsed, host);
