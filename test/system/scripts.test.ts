@@ -1,5 +1,5 @@
 import { spawn, spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -53,6 +53,48 @@ test("one line counts the skipped tests for each reason, but not those that a fi
   expect(runScript("test-report", source).stdout).toMatch(
     /^Skipped: 2 tests \(not root\), 1 test \(no browser\)\. To run them.*\n$/,
   );
+});
+
+describe("CI", () => {
+  /** Runs `.ci/run` with an npm that records its scripts, and fails those that are named. */
+  function runCi(stages: string[], failing = "") {
+    const folder = temporaryFolder();
+    const npm = `#!/bin/sh
+      script=$(echo "$*" | sed 's/^run //; s/ *--silent *//')
+      echo "$script" >>${folder}/calls
+      if [ "$script" = "${failing}" ]; then echo "2 passed, 1 failed"; exit 1; fi
+      [ "$script" = "lab -- purge" ] || echo "3 passed, 0 failed"`;
+    writeFileSync(join(folder, "npm"), npm, { mode: 0o755 });
+    writeFileSync(join(folder, "calls"), "");
+    const env = { PATH: `${folder}:${process.env.PATH}` };
+    const { status, stdout, stderr } = spawnSync("bash", [".ci/run", ...stages], {
+      cwd: CHECKOUT,
+      env,
+      encoding: "utf8",
+    });
+    const calls = readFileSync(join(folder, "calls"), "utf8").match(/.+/g) ?? [];
+    return { status, calls, lastLine: stdout.trimEnd().split("\n").at(-1), stderr };
+  }
+
+  test("runs no test if a static check fails", () => {
+    expect(runCi([], "check")).toMatchObject({ status: 1, calls: ["check"] });
+  });
+
+  test.each(["test", "test:system", "installs", "lab -- test"])("runs all stages and fails if %s fails", (script) => {
+    const { status, calls, lastLine } = runCi([], script);
+    expect(calls.slice(0, 3)).toEqual(["check", "test", "test:system"]);
+    expect(calls.slice(3).sort()).toEqual(["installs", "lab -- purge", "lab -- test"]);
+    expect([status, lastLine]).toEqual([1, "11 passed, 1 failed"]);
+  });
+
+  test("runs one stage alone, and refuses an unknown stage", () => {
+    expect(runCi(["system"])).toMatchObject({ status: 0, calls: ["test:system"], lastLine: "3 passed, 0 failed" });
+    expect(runCi(["test", "sytem"])).toMatchObject({
+      status: 2,
+      calls: [],
+      stderr: expect.stringContaining('"sytem"'),
+    });
+  });
 });
 
 const isDebian =
