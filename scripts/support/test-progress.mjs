@@ -1,7 +1,7 @@
 /** A reporter for vitest that shows how far a run has come. Vitest's `minimal` reporter shows the failures. */
 
-/** A log gets a line for each such share of the files. A terminal redraws one line instead. */
-const LOGGED_SHARE = 0.1;
+/** A log gets a line when a file ends, at most this often. A terminal redraws one line instead. */
+const LOG_EVERY_MS = 30_000;
 const ERASE_LINE = "\r\u001b[K";
 
 export default class ProgressReporter {
@@ -9,7 +9,7 @@ export default class ProgressReporter {
   #startedAt = performance.now();
   #files = { done: 0, all: 0 };
   #tests = { passed: 0, failed: 0 };
-  #loggedSteps = 0;
+  #loggedAt = performance.now();
 
   onTestRunStart(specifications) {
     this.#files.all = specifications.length;
@@ -29,9 +29,9 @@ export default class ProgressReporter {
       else process.stdout.write(ERASE_LINE);
       return;
     }
-    const steps = Math.floor(this.#files.done / this.#files.all / LOGGED_SHARE);
-    if (steps > this.#loggedSteps && this.#files.done < this.#files.all) process.stdout.write(`${this.#text()}\n`);
-    this.#loggedSteps = steps;
+    if (performance.now() - this.#loggedAt < LOG_EVERY_MS) return;
+    this.#loggedAt = performance.now();
+    process.stdout.write(`${this.#text()}\n`);
   }
 
   onTestRunEnd() {

@@ -45,7 +45,7 @@ async function sameThroughBranch(sites: Sites): Promise<void> {
 async function carriesTraffic(sites: Sites): Promise<void> {
   const startedAt = performance.now();
   await eventually(sites, "client", "curl -sm 2 http://192.168.2.10/ && ping -c 1 -W 1 192.168.3.10");
-  process.stdout.write(`Both branches carry traffic after ${Math.round(performance.now() - startedAt)} ms.\n`);
+  console.log(`Both branches carry traffic after ${Math.round(performance.now() - startedAt)} ms.`);
 }
 
 /** Only the folder `safe` survives. */

@@ -57,7 +57,7 @@ async function laptopReachesSites(): Promise<void> {
   const startedAt = performance.now();
   await must(hosts, "server", ":");
   await eventually(hosts, "laptop", "ping -c 1 -W 1 192.168.1.10 && curl -sm 3 http://192.168.2.10/");
-  process.stdout.write(`The laptop has reached both sites after ${Math.round(performance.now() - startedAt)} ms.\n`);
+  console.log(`The laptop has reached both sites after ${Math.round(performance.now() - startedAt)} ms.`);
 }
 
 async function arcticCarriesSites(): Promise<void> {
@@ -93,6 +93,6 @@ describeUnlessMissing(await missingForWorld(), "the manual's page on moving from
     const replies = (await must(hosts, "client", "cat /run/pings")).matchAll(/bytes from \S+ icmp_seq=(\d+)/g);
     const numbers = [...replies].map(([, number]) => Number(number));
     const gap = Math.max(...numbers.map((number, at) => number - (numbers[at - 1] ?? number)));
-    process.stdout.write(`The longest gap between the sites was ${gap * 100} ms.\n`);
+    console.log(`The longest gap between the sites was ${gap * 100} ms.`);
   });
 });
