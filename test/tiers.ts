@@ -91,7 +91,7 @@ export const SYSTEM_TIER: readonly string[] = [
   "packages/cli/test/integration/moving/*.test.ts",
   "packages/cli/test/integration/operator/{change-sets,costs,device-files,export,failover,fields,help-desk}.test.ts",
   "packages/cli/test/integration/operator/{load-balancer,merge,offboarding,plans,removal,rights}.test.ts",
-  "packages/cli/test/integration/operator/{names,name-diagnosis,sign-in}.test.ts",
+  "packages/cli/test/integration/operator/{names,name-diagnosis,replace,sign-in}.test.ts",
   "packages/cli/test/integration/planner/*.test.ts",
   "packages/dataplane/test/integration/{pegasus-paths,pegasus-splice}.test.ts",
   "packages/host/test/integration/{deploys,fleet,join}.test.ts",

@@ -34,6 +34,7 @@ import { say } from "../../view/output.ts";
 import { oneLine } from "../../view/table.ts";
 
 const POLL_MS = 500;
+const REFUTATION_LIMIT_MS = 10_000;
 
 export default class PeersReplace extends PolicyCommand {
   static override summary = "Replace a dead host with a new one.";
@@ -78,6 +79,7 @@ export default class PeersReplace extends PolicyCommand {
     );
     const { client } = session;
     const witness = succession === undefined ? client : await awaitRecords(client);
+    if (flags.with !== undefined) await awaitRefutation(client, flags.with);
     const before = await readConfiguration(client);
     const given =
       flags.with === undefined
@@ -212,4 +214,14 @@ async function newHost({ client, cluster }: Session, issuer: Client, oldId: stri
   throw new Failure(EXIT.general, "TICKET_EXPIRED", "no host has joined within the hour.", {
     next: `Nothing is lost. For a new ticket, run: arctic peers replace ${oldId}`,
   });
+}
+
+/**
+ * Waits a few seconds while the heir counts as down. A member that cannot dial a host that has just joined suspects it,
+ * until a member with a link to the host refutes that.
+ */
+async function awaitRefutation(client: Client, heir: string): Promise<void> {
+  for (const endsAt = performance.now() + REFUTATION_LIMIT_MS; performance.now() < endsAt; await sleep(POLL_MS)) {
+    if (pickPeer(await client.allPeers(), heir).is_down !== true) return;
+  }
 }
