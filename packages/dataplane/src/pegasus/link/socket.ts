@@ -120,11 +120,13 @@ function addressFrom(family: number): IpAddress | undefined {
   return found === undefined ? undefined : ipv4Within(found);
 }
 
-/** Selects BBR, and enlarges the receive buffer. */
+const socketsWithBbr = new WeakSet<net.Socket>();
+
+/** Selects BBR if the kernel has it, and enlarges the receive buffer. */
 export function tuneLinkSocket(socket: net.Socket): void {
   const fd = fdOf(socket);
   if (fd === undefined) return;
-  useBbr(fd);
+  if (useBbr(fd)) socketsWithBbr.add(socket);
   // BBR mistakes a small receive window at the start for a slow path. Linux makes the buffer fit SO_RCVLOWAT, and still
   // enlarges it later, which it would not do after SO_RCVBUF.
   setLinkOption(fd, SOL_SOCKET, SO_RCVLOWAT, RECEIVE_BUFFER_BYTES);
@@ -159,10 +161,13 @@ export function setPriority(socket: net.Socket, priority: number): void {
   if (fd !== undefined) setLinkOption(fd, SOL_SOCKET, SO_PRIORITY, priority);
 }
 
-/** Lets the kernel send a write at once, as far as the window allows. BBR then restarts with that window. */
+/**
+ * Lets the kernel send a write at once, as far as the window allows. BBR then restarts with that window. A socket without
+ * BBR keeps its congestion control.
+ */
 export function withoutPacing(socket: net.Socket, write: () => void): void {
   const fd = fdOf(socket);
-  const isSwitched = fd !== undefined && useReno(fd);
+  const isSwitched = fd !== undefined && socketsWithBbr.has(socket) && useReno(fd);
   write();
   if (isSwitched && fdOf(socket) === fd) useBbr(fd);
 }
