@@ -281,7 +281,7 @@ function planPeer(source: PlanSource, peer: PeerId, isRelay: boolean): PlanPeer 
     addresses: addressesOf(source, peer, body),
     ...given("pegasus", body.pegasus && { port: body.pegasus.port, tls_fingerprint: body.pegasus.tls_fingerprint }),
     ...given("tunnel", body.tunnel && { public_key: body.tunnel.public_key, port: body.tunnel.port }),
-    ...given("agent_endpoints", body.pegasus && agentEndpointsOf(source, peer, body)),
+    agent_endpoints: agentEndpointsOf(source, peer, body),
     ...(isRelay ? { is_relay: true } : {}),
     ...(body.is_metered === true ? { is_metered: true } : {}),
   };

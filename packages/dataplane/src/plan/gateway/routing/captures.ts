@@ -13,7 +13,7 @@ import {
 } from "../../../base/addresses/cidr.ts";
 import { forbiddenKindOf } from "../../../base/addresses/forbidden-addresses.ts";
 import type { Tuple } from "../../../base/linux/netlink/conntrack.ts";
-import type { NetworkPlan } from "../../contract/plan.ts";
+import type { NetworkPlan, PlanPeer } from "../../contract/plan.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import { STUN_PORT, UPLINK_PROBE_PORT } from "../../desired/allocation.ts";
 import type { HostConfig, HostInfo, HostRoute } from "../../desired/host-info.ts";
@@ -173,11 +173,7 @@ const routeKey = ({ source, destination }: CapturedRoute): string =>
   `${source && formatCidr(source)} ${formatCidr(destination)}`;
 
 function exemptEndpoints(plan: NetworkPlan, destinations: Prefixes, hostInfo: HostInfo): ExemptEndpoint[] {
-  const announced = plan.peers.flatMap(({ addresses, pegasus, tunnel, agent_endpoints = [] }) => {
-    const agentPorts = [...plan.agent_ports, ...agent_endpoints.map(({ port }) => port)];
-    const ports = [...agentPorts, pegasus?.port, tunnel?.port].filter((port) => port !== undefined);
-    return addresses.flatMap((address) => ports.map((port) => ({ address, port, isOwnOnly: true })));
-  });
+  const announced = plan.peers.flatMap((peer) => endpointsOf(peer, plan)).map((one) => ({ ...one, isOwnOnly: true }));
   const proven = plan.cluster_endpoints.map((endpoint) => ({ ...endpoint, isOwnOnly: false }));
   // A host that forwards only for Arctic has no other path for a visiting device, so the device's tunnel stays captured
   // there.
@@ -197,4 +193,13 @@ function exemptEndpoints(plan: NetworkPlan, destinations: Prefixes, hostInfo: Ho
     return [{ ...endpoint, family: address.family, address: formatAddress(address) }];
   });
   return [...new Map(captured.map((one) => [`${one.address} ${one.port} ${one.protocol}`, one])).values()];
+}
+
+/** Returns where a peer's agent and data plane listen. Another program may have the same port at another address. */
+function endpointsOf(peer: PlanPeer, plan: NetworkPlan): NetworkPlan["cluster_endpoints"] {
+  const atEachAddress = (ports: readonly (number | undefined)[]) =>
+    peer.addresses.flatMap((address) => ports.flatMap((port) => (port === undefined ? [] : { address, port })));
+  // If the plan does not say where the peer's agent listens, assume that it has the port of this host's agent.
+  const ofAgent = peer.agent_endpoints ?? atEachAddress(plan.agent_ports);
+  return [...ofAgent, ...atEachAddress([peer.pegasus?.port, peer.tunnel?.port])];
 }
