@@ -46,6 +46,6 @@ export default class ProgressReporter {
     const { done, all } = this.#files;
     const { passed, failed } = this.#tests;
     const seconds = Math.round((performance.now() - this.#startedAt) / 1000);
-    return `… ${done} of ${all} files after ${seconds} s: ${passed} tests passed, ${failed} failed`;
+    return `… ${done} of ${all} files after ${seconds} s; tests: ${passed} passed, ${failed} failed`;
   }
 }
