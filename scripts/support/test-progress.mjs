@@ -18,15 +18,13 @@ export default class ProgressReporter {
   onTestCaseResult(test) {
     const { state } = test.result();
     if (state in this.#tests) this.#tests[state] += 1;
-    if (this.#isTerminal) this.#draw();
+    if (this.#isTerminal) this.#draw(state === "failed");
   }
 
-  /** Runs before the `minimal` reporter, which may print this file's failures. */
   onTestModuleEnd(file) {
     this.#files.done += 1;
     if (this.#isTerminal) {
-      if (file.ok()) this.#draw();
-      else process.stdout.write(ERASE_LINE);
+      this.#draw(!file.ok());
       return;
     }
     if (performance.now() - this.#loggedAt < LOG_EVERY_MS) return;
@@ -38,8 +36,9 @@ export default class ProgressReporter {
     if (this.#isTerminal) process.stdout.write(ERASE_LINE);
   }
 
-  #draw() {
-    process.stdout.write(`${ERASE_LINE}${this.#text()}`);
+  /** After a failure the line stays empty, because the `minimal` reporter prints next. */
+  #draw(hasFailed) {
+    process.stdout.write(hasFailed ? ERASE_LINE : `${ERASE_LINE}${this.#text()}`);
   }
 
   #text() {
