@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { type Bottleneck, type Capacity, Policer, Shaper, TraceReplay } from "./bottlenecks.ts";
+import { Jitter } from "./jitter.ts";
 import { lossModel } from "./loss.ts";
 import { parseSettings, readCommandLine } from "./settings.ts";
 import { longestGapMs, OPPORTUNITY_BYTES, parseTrace, type Trace } from "./trace.ts";
@@ -112,6 +113,17 @@ test("burst loss drops its share of packets in runs", () => {
   expect(lost).toEqual([450, 950].flatMap((start) => Array.from({ length: 50 }, (_, ms) => start + ms)));
 });
 
+test("jitter delays packets within its bound, and keeps their order", () => {
+  const jitter = new Jitter({ jitterMs: 30, reorderPercent: 0 }, Math.random);
+  const arrivals = Array.from({ length: 10_000 }, (_, ms) => jitter.delay(ms));
+  const delays = arrivals.map((arrival, ms) => arrival - ms);
+  expect(arrivals).toEqual(arrivals.toSorted((a, b) => a - b));
+  expect(Math.min(...delays)).toBeLessThan(10);
+  expect(Math.max(...delays)).toBeGreaterThan(25);
+  expect(Math.max(...delays)).toBeLessThanOrEqual(30);
+  expect(jitter.lateness()).toBe(0);
+});
+
 describe("the emulator's input", () => {
   test("a trace may have Windows line endings and empty lines", () => {
     expect(parseTrace("0\r\n0\r\n\r\n7\r\n", "a.up")).toEqual([0, 0, 7]);
@@ -155,6 +167,7 @@ describe("the emulator's input", () => {
     ["a b 5 0 0", "The rate must be above 0"],
     ["a b 1 2 3 4 5 6 7", "has 7 numbers"],
     ["a b --policer --varying 1", "only one of"],
+    ["a b --jitter much", '"much" is not a number'],
     ["a b --outages", "--outages needs --varying"],
     ["a b --varying x", "is not a whole number"],
   ])("the command line %j is refused", (line, message) => {

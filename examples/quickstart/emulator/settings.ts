@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { type Bottleneck, type Capacity, Policer, Shaper, TraceReplay } from "./bottlenecks.ts";
+import type { Disorder } from "./jitter.ts";
 import { parseTrace, type Trace } from "./trace.ts";
 import { varyingTrace } from "./varying-rate.ts";
 
@@ -23,6 +24,7 @@ export interface CommandLine {
   readonly interfaces: readonly [left: string, right: string];
   readonly settings: BothDirections<Settings>;
   readonly bottlenecks: BothDirections<Bottleneck>;
+  readonly disorder: Disorder;
 }
 
 const OPTIONS = {
@@ -30,6 +32,8 @@ const OPTIONS = {
   varying: { type: "string" },
   outages: { type: "boolean" },
   trace: { type: "string", multiple: true },
+  jitter: { type: "string", default: "0" },
+  reorder: { type: "string", default: "0" },
 } as const;
 const MAX_NUMBERS_PER_DIRECTION = 5;
 
@@ -53,7 +57,8 @@ export function readCommandLine(args: string[], now: number): CommandLine {
     const rate = { seed: Number(varying), hasOutages: outages };
     return new TraceReplay(varyingTrace(rate, settings[direction].rateMbit, String(direction)), now);
   };
-  return { interfaces: [left, right], settings, bottlenecks: [bottleneckOf(0), bottleneckOf(1)] };
+  const disorder = { jitterMs: parseNumber(values.jitter), reorderPercent: parseNumber(values.reorder) };
+  return { interfaces: [left, right], settings, bottlenecks: [bottleneckOf(0), bottleneckOf(1)], disorder };
 }
 
 /** Parses one set of numbers for both directions, or one set for each direction. */
@@ -78,9 +83,12 @@ export function readTrace(file: string): Trace {
 }
 
 function parseDirection(words: readonly string[]): Settings {
-  const invalid = words.find((word) => !Number.isFinite(Number(word)) || Number(word) < 0);
-  if (invalid !== undefined) throw new Error(`"${invalid}" is not a number of at least 0.`);
-  const [delayMs = 0, lossPercent = 0, rateMbit = 1_000, queueMs = 100, burstMs = 0] = words.map(Number);
+  const [delayMs = 0, lossPercent = 0, rateMbit = 1_000, queueMs = 100, burstMs = 0] = words.map(parseNumber);
   if (rateMbit === 0) throw new Error("The rate must be above 0. To cut the path, set its loss to 100.");
   return { delayMs, lossPercent, rateMbit, queueMs, burstMs };
+}
+
+function parseNumber(word: string): number {
+  if (!Number.isFinite(Number(word)) || Number(word) < 0) throw new Error(`"${word}" is not a number of at least 0.`);
+  return Number(word);
 }

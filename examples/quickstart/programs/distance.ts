@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, readSync } from "node:fs";
 import koffi from "koffi";
 import type { Bottleneck } from "../emulator/bottlenecks.ts";
+import { type Disorder, Jitter } from "../emulator/jitter.ts";
 import { type Loss, lossModel } from "../emulator/loss.ts";
 import { parseSettings, readCommandLine, type Settings } from "../emulator/settings.ts";
 
@@ -14,6 +15,8 @@ import { parseSettings, readCommandLine, type Settings } from "../emulator/setti
  * - `--policer` replaces the queue by a token bucket of the same size.
  * - `--varying SEED` lets the rate vary around a mean of RATE_MBIT, as on LTE. `--outages` adds outages of seconds.
  * - `--trace FILE` takes the rate from a trace in Mahimahi's format. A second `--trace` applies from right to left.
+ * - `--jitter MS` adds up to MS to the delay of each direction. The packets keep their order.
+ * - `--reorder PERCENT` lets later packets overtake that share of the packets.
  *
  * A line of numbers on standard input changes the path, but not the rates of a trace or of `--varying`. The line
  * `rewind` restarts the trace or the varying rate.
@@ -48,6 +51,7 @@ const setsockopt = library.func("int setsockopt(int fd, int level, int name, con
 const bind = library.func("int bind(int fd, const void *address, uint32_t length)");
 const recvmmsg = library.func("int recvmmsg(int fd, uintptr_t messages, uint32_t count, int flags, void *timeout)");
 const sendmmsg = library.func("int sendmmsg(int fd, uintptr_t messages, uint32_t count, int flags)");
+const send = library.func("long send(int fd, const void *bytes, unsigned long length, int flags)");
 const ppoll = library.func("int ppoll(void *fds, unsigned long count, const void *timeout, void *mask)");
 
 /** One direction: a ring of packets that the kernel writes into and reads from. */
@@ -55,6 +59,7 @@ class Direction {
   #settings: Settings;
   #loses: Loss;
   readonly #bottleneck: Bottleneck;
+  readonly #jitter: Jitter;
   readonly #from: number;
   readonly #to: number;
   readonly #packets = Buffer.allocUnsafeSlow(SLOTS * SLOT_BYTES);
@@ -63,10 +68,13 @@ class Direction {
   readonly #messagesAt = Number(koffi.address(this.#messages));
   /** When to send each packet, in ms. 0 for a lost packet. */
   readonly #dueAt = new Float64Array(SLOTS);
+  /** The packets that others overtake, ordered by the time to send them. */
+  readonly #late: { readonly bytes: Buffer; readonly dueAt: number }[] = [];
   #received = 0;
   #sent = 0;
 
-  constructor(from: number, to: number, bottleneck: Bottleneck, settings: Settings) {
+  constructor(from: number, to: number, bottleneck: Bottleneck, settings: Settings, disorder: Disorder) {
+    this.#jitter = new Jitter(disorder, Math.random);
     this.#from = from;
     this.#to = to;
     this.#bottleneck = bottleneck;
@@ -98,7 +106,7 @@ class Direction {
       const bytes = this.#messages.readUInt32LE(at * MMSGHDR_BYTES + 56);
       this.#setLength(at, bytes);
       const leavesAt = this.#loses(now) ? undefined : this.#bottleneck.admit(bytes - VNET_BYTES, now, this.#settings);
-      this.#dueAt[at] = leavesAt === undefined ? 0 : leavesAt + this.#settings.delayMs;
+      this.#dueAt[at] = leavesAt === undefined ? 0 : this.#schedule(at, bytes, leavesAt);
     }
     this.#received += Math.max(0, count);
   }
@@ -106,6 +114,26 @@ class Direction {
   /** Sends the packets that are due. Returns when the next one is due, in ms, or Infinity if there is none. */
   deliver(): number {
     const now = performance.now();
+    const nextAt = this.#deliverInOrder(now);
+    for (let late = this.#late[0]; late !== undefined && late.dueAt <= now; late = this.#late[0]) {
+      send(this.#to, late.bytes, late.bytes.length, 0);
+      this.#late.shift();
+    }
+    return Math.min(nextAt, this.#late[0]?.dueAt ?? nextAt);
+  }
+
+  /** Returns when to send the packet in this slot, or 0 if the packet has moved to the late packets. */
+  #schedule(slot: number, length: number, leavesAt: number): number {
+    const dueAt = this.#jitter.delay(leavesAt + this.#settings.delayMs);
+    const latenessMs = this.#jitter.lateness();
+    if (latenessMs === 0) return dueAt;
+    const bytes = Buffer.from(this.#packets.subarray(slot * SLOT_BYTES, slot * SLOT_BYTES + length));
+    this.#late.push({ bytes, dueAt: dueAt + latenessMs });
+    this.#late.sort((a, b) => a.dueAt - b.dueAt);
+    return 0;
+  }
+
+  #deliverInOrder(now: number): number {
     while (this.#sent < this.#received) {
       const slot = this.#sent % SLOTS;
       const dueAt = this.#dueAt[slot] ?? 0;
@@ -189,12 +217,14 @@ function execute(command: string): void {
   directions[1].configure(changed[1]);
 }
 
-const { interfaces, settings, bottlenecks } = orExit(() => readCommandLine(process.argv.slice(2), performance.now()));
+const { interfaces, settings, bottlenecks, disorder } = orExit(() =>
+  readCommandLine(process.argv.slice(2), performance.now()),
+);
 const left = open(segmentPackets(interfaces[0]));
 const right = open(segmentPackets(interfaces[1]));
 const directions = [
-  new Direction(left, right, bottlenecks[0], settings[0]),
-  new Direction(right, left, bottlenecks[1], settings[1]),
+  new Direction(left, right, bottlenecks[0], settings[0], disorder),
+  new Direction(right, left, bottlenecks[1], settings[1], disorder),
 ] as const;
 const polled = Buffer.alloc(24);
 for (const [at, fd] of [left, right, 0].entries()) {

@@ -13,6 +13,10 @@ export interface Line {
   readonly queueMs: number;
   /** The mean length of loss bursts. If absent or 0, losses are random. */
   readonly fadeMs?: number;
+  /** Each direction adds up to this delay, without a queue. */
+  readonly jitterMs?: number;
+  /** The share of the packets that later packets overtake. */
+  readonly reorderPercent?: number;
   /** If absent, the uplink has a constant rate and a queue. */
   readonly bottleneck?: LineBottleneck;
 }
@@ -30,7 +34,7 @@ export type Cut = "up" | "down" | "both";
 
 export interface EmulatedLine {
   /** Applies `changes` to the uplink's initial properties. Earlier changes are discarded. */
-  change(changes: Partial<Omit<Line, "bottleneck">> & { readonly cut?: Cut }): void;
+  change(changes: Partial<Omit<Line, "bottleneck" | "jitterMs" | "reorderPercent">> & { readonly cut?: Cut }): void;
   /** Restarts a trace or a varying rate, so that each trial sees the same rates. */
   rewind(): void;
 }
@@ -62,7 +66,8 @@ export async function emulateLine<H extends string>(
   }
   // Use real-time priority, because scheduling delays would make the uplink worse than specified.
   const argv = ["chrt", "--rr", "10", process.execPath, EMULATOR, "site", "far", ...settingsOf(line)];
-  const emulator = world.start(middle, ...argv, ...flagsOf(line.bottleneck));
+  const disorder = ["--jitter", String(line.jitterMs ?? 0), "--reorder", String(line.reorderPercent ?? 0)];
+  const emulator = world.start(middle, ...argv, ...disorder, ...flagsOf(line.bottleneck));
   await emulator.waitFor(/^ready$/m);
   return {
     change: ({ cut, ...changes }) =>
