@@ -1,6 +1,7 @@
 /** Real programs from Debian. Each runs in a sample of the failures, and the matrix compares when it reacts. */
-import { readdirSync } from "node:fs";
+
 import type { Child } from "@arctic/testkit/hosts/world.ts";
+import { startDatabase, startSshServer } from "@arctic/testkit/sites/servers.ts";
 import { addressOf, type Machine, type Sites } from "@arctic/testkit/sites/sites.ts";
 import type { FailureName } from "./matrix.ts";
 import type { Pair } from "./pair.ts";
@@ -97,36 +98,11 @@ function psql(hosts: readonly Machine[]): string[] {
   return ["psql", "-XAt", `host=${hosts.map(addressOf).join()} user=app dbname=postgres connect_timeout=30`];
 }
 
-/** The database lives in memory, in its own mount and IPC namespaces. It detects a dead client within 18 s. */
-async function startDatabase(sites: Sites, machine: Machine): Promise<void> {
-  const version = Math.max(...readdirSync("/usr/lib/postgresql").map(Number));
-  const script = `mount -t tmpfs tmpfs /mnt; cd /mnt
-    unprivileged="setpriv --reuid nobody --regid nogroup --clear-groups /usr/lib/postgresql/${version}/bin"
-    $unprivileged/initdb --no-sync --no-locale --username app --auth trust data
-    echo 'host all all all trust' >>data/pg_hba.conf
-    exec $unprivileged/postgres -D data -h 0.0.0.0 -k /mnt -c dynamic_shared_memory_type=mmap -c lc_messages=C \
-      -c tcp_keepalives_idle=3 -c tcp_keepalives_interval=3 -c tcp_keepalives_count=5`;
-  await sites.start(machine, "unshare", "--ipc", "sh", "-ec", script).waitFor(/ready to accept connections/);
-}
-
-/**
- * Opens a session without a shell. The server reads neither the machine's configuration nor its keys and passwords.
- */
+/** Opens a session without a shell. */
 async function startSsh({ sites, client, server }: Pair): Promise<Child> {
-  const key = `${sites.folder}/${server}-key`;
-  await sites.inside(server, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key);
-  const shadow = await sites.file(`${server}-shadow`, "root:*:::::::\n");
-  const script = `mount -t tmpfs tmpfs /run; mkdir /run/sshd; mount --bind ${shadow} /etc/shadow
-    exec /usr/sbin/sshd -D -e -f /dev/null -h ${key} -o AuthorizedKeysFile=${key}.pub -o StrictModes=no`;
-  await sites.start(server, "sh", "-ec", script).waitFor(/Server listening/);
-  const options = [
-    "IdentitiesOnly=yes",
-    "StrictHostKeyChecking=no",
-    "UserKnownHostsFile=/dev/null",
-    "ServerAliveInterval=3",
-    "ServerAliveCountMax=5",
-  ].map((option) => `-o${option}`);
-  const ssh = sites.start(client, "ssh", "-vN", "-F", "none", "-i", key, ...options, `root@${addressOf(server)}`);
+  const login = await startSshServer(sites, server);
+  const keepalives = ["-oServerAliveInterval=3", "-oServerAliveCountMax=5"];
+  const ssh = sites.start(client, "ssh", "-vN", ...login, ...keepalives, `root@${addressOf(server)}`);
   await ssh.waitFor(/Entering interactive session/);
   return ssh;
 }
