@@ -4,7 +4,7 @@ import { countMarkedTables, measuredVersion, withRecordedTables } from "./suppor
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
 import { Failure, main, step } from "./support/progress.mjs";
-import { withBuiltRelease } from "./support/release.mjs";
+import { builtCommit, withBuiltRelease } from "./support/release.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
@@ -37,6 +37,7 @@ await main(async () => {
   // The goals for large teams are ratios to release 0.2.
   const baseline = name === "team-scale" ? "6a5ae964" : undefined;
   const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags, baseline) : flags;
+  if (name === "scorecard") await buildScorecardReleases();
   // Test hosts default to CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
   process.env.ARCTIC_TEST_CONGESTION ??= "kernel";
   const output = [];
@@ -52,6 +53,12 @@ await main(async () => {
   await runPinnedNode(["bench/summary/generate.ts"]);
   return code;
 });
+
+/** Each of these releases is the faster one in some of the scorecard's cells. */
+async function buildScorecardReleases() {
+  const checkouts = { 0.6: await builtCommit("cd0da2aa"), 0.7: await builtCommit("f4f74415") };
+  process.env.ARCTIC_RELEASE_CHECKOUTS = JSON.stringify(checkouts);
+}
 
 function lineOf(name) {
   const parts = [...BENCH_BY_PART].flatMap(([part, whole]) => (whole === name ? part : []));

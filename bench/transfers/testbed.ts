@@ -6,7 +6,7 @@ import { arcticGateways, type Gateways, plainRouters } from "@arctic/testkit/sit
 import { addressOf, emulateUplink, LANS, makeSites, type Sites, shell, wireUp } from "@arctic/testkit/sites/sites.ts";
 import { NODE, type Open } from "../dataplane/testbeds.ts";
 import { reportOf } from "../dataplane/traffic.ts";
-import { startKcptun } from "../wan/kcptun.ts";
+import { startKcptun } from "../scorecard/kcptun.ts";
 import { setBuffers } from "../wan/testbed.ts";
 import type { Transfer } from "./file.ts";
 

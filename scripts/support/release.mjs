@@ -18,7 +18,8 @@ export async function withBuiltRelease(args, fallback = LAST_RELEASE) {
   return at < 0 ? args : args.toSpliced(at, 2);
 }
 
-async function builtCommit(wanted) {
+/** Builds a commit below build/releases once, and returns its folder. */
+export async function builtCommit(wanted) {
   const commit = (await runOrFail("git", ["rev-parse", "--short=8", "--verify", `${wanted}^{commit}`])).trim();
   const folder = join(root, "build/releases", commit);
   if (!existsSync(`${folder}.built`)) await step(`build the release ${commit}`, () => build(commit, folder));
