@@ -4,8 +4,12 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { hasBbr } from "../../src/base/linux/bbr.ts";
 import { libc } from "../../src/base/linux/libc.ts";
+import { yieldForMs } from "../../src/pegasus/flows/timers.ts";
+import { PathRate } from "../../src/pegasus/link/congestion/path-rate.ts";
+import { LinkControl } from "../../src/pegasus/link/link-control.ts";
 import { fdOf } from "../../src/pegasus/link/node-internals.ts";
-import { tuneLinkSocket, withoutPacing } from "../../src/pegasus/link/socket.ts";
+import { slowStart, tuneLinkSocket, withoutPacing } from "../../src/pegasus/link/socket.ts";
+import { measurePath, modelOf } from "../../src/pegasus/link/tcp-info.ts";
 
 const IPPROTO_TCP = 6;
 const TCP_CONGESTION = 13;
@@ -40,9 +44,36 @@ test("without BBR, a link keeps the host's congestion control after a write with
   const write = vi.fn();
   tuneLinkSocket(socket);
   withoutPacing(socket, write);
+  slowStart(socket);
   expect(write).toHaveBeenCalledOnce();
   expect(congestionControlOf(socket)).toBe(before);
 });
+
+test.each(["the call has ended", "the connection has ended"])(
+  "a link stops holding back writes if %s",
+  async (event) => {
+    const socket = await openSocket();
+    const control = new LinkControl(socket, new PathRate());
+    const idle = measurePath(socket) ?? expect.unreachable();
+    const congested = {
+      ...idle,
+      isIdle: false,
+      leastRoundTripMs: 50,
+      roundTripMs: 400,
+      inFlightBytes: 100 * idle.segmentBytes,
+    };
+    const startMs = performance.now();
+    control.yieldToInteractive();
+    for (const afterMs of [0, 300]) control.adapt(congested, startMs + afterMs);
+    expect(control.roomBytes).toBeLessThan(2 * idle.segmentBytes);
+
+    if (event === "the call has ended") control.adapt(congested, startMs + yieldForMs + 60_000);
+    else socket.destroy();
+    const ready = vi.fn();
+    control.pass(ready);
+    expect(ready).toHaveBeenCalledOnce();
+  },
+);
 
 describeUnlessMissing(hasBbr() ? undefined : "this user cannot select BBR", "with BBR", () => {
   test("a link uses Reno only during a write without pacing", async () => {
@@ -51,5 +82,14 @@ describeUnlessMissing(hasBbr() ? undefined : "this user cannot select BBR", "wit
     tuneLinkSocket(socket);
     withoutPacing(socket, () => seen.push(congestionControlOf(socket)));
     expect([...seen, congestionControlOf(socket)]).toEqual(["reno", "bbr"]);
+  });
+
+  test("a takeover selects Reno without a slow-start threshold, and ends BBR's model", async () => {
+    const socket = await openSocket();
+    tuneLinkSocket(socket);
+    expect(modelOf(socket)).toBeDefined();
+    slowStart(socket);
+    expect([congestionControlOf(socket), modelOf(socket)]).toEqual(["reno", undefined]);
+    expect(measurePath(socket)?.thresholdBytes).toBeGreaterThan(2 ** 32);
   });
 });

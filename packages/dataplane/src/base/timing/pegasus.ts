@@ -11,13 +11,35 @@ export const PEGASUS_CONTROL_TIMING = {
   drainMs: 3_000,
 };
 
-export const DELAY_WINDOW_TIMING = {
-  /** A queue must have persisted for this long before a drain. */
-  standingMs: 600,
-  /** The window is lifted after this time without a queue. */
+export const CONTROLLER_TIMING = {
+  /** A yielding link's window is lifted after this time without a queue. */
   calmMs: 5000,
-  /** Measurements from before a longer pause between samples are outdated. */
-  longestPauseMs: 1000,
+};
+
+export const DELAY_WINDOW_TIMING = {
+  /** How long an overflow of the path's queue limits the window. */
+  overflowMs: 4000,
+};
+
+export const DRAIN_TIMING = {
+  /** A delay must have lasted for this long before a drain. */
+  standingMs: 400,
+  /** The time between the drains of a short path whose delay lasts. */
+  steadyPeriodMs: 2048,
+};
+
+export const PATH_ESTIMATOR_TIMING = {
+  /** A shift restores the best rate of one or two such periods. */
+  bestRateMs: 8000,
+};
+
+export const ROUND_TRIP_TIMING = {
+  /** A delay up to this value is noise. */
+  noiseMs: 8,
+  /** The time constant of the mean round trip, which lowers the floor. It averages the jitter out. */
+  meanMs: 300,
+  /** A measurement of the floor takes the shortest round trip of this time. */
+  measureMs: 80,
 };
 
 export const FLIGHT_METER_TIMING = {
@@ -31,22 +53,23 @@ export const FLIGHT_METER_TIMING = {
 export const DELIVERY_METER_TIMING = {
   /** A shorter measurement would mistake the burst of a token bucket for the path's rate. */
   shortestSpanMs: 50,
+  /** Jitter lengthens a measurement up to this time. */
+  longestSmoothingMs: 250,
   /** A backlog that two samples this far apart have found counts as continuous. */
   longestGapMs: 50,
+  /** A queue that has lasted for this long shows that the path is full. */
+  standingMs: 40,
 };
 
-export const CAREFUL_RESUME_TIMING = {
+export const PACING_TIMING = {
   /** After a shorter pause, BBR continues with its model of the path. */
   restMs: 1000,
-  /** A probe of a path without a queue costs a file a round trip, so such a path seldom gets one. */
-  shallowProbeEveryMs: 60_000,
+  /** The time that the measurement of a pace takes, beyond a round trip. */
+  verdictMs: 100,
+  /** The shortest time between two restarts because of a stale estimate. */
+  restartEveryMs: 1000,
   /** On a shorter path, a retransmission arrives about as soon as a replay of the transfer. */
   replayFromMs: 50,
-};
-
-export const QUEUE_TIMING = {
-  /** A delay up to this value is noise. On a slow uplink, the packets of one burst also wait for each other. */
-  noiseMs: 8,
 };
 
 export const TLS_LINK_TIMING = {

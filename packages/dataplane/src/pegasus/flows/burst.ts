@@ -42,11 +42,6 @@ export class Burst {
     this.#activeAt = nowMs;
   }
 
-  /** Makes the rest of this burst bulk data. */
-  promote(): void {
-    this.#bytes += BULK_BYTES;
-  }
-
   noteSent(bytes: number, nowMs: number): void {
     this.#bytes += bytes;
     this.#sentAt = nowMs;

@@ -152,13 +152,9 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     return this.#isKnownToPeer && this.#burst.isBulk(this.#queue.length);
   }
 
-  /** Whether the flow has more to send than a short message, and could send it as bulk data. */
-  get mayBecomeBulk(): boolean {
+  /** Whether the flow has more to send than a short message, and could send it on a bulk channel. */
+  get mayUseBulk(): boolean {
     return this.#isKnownToPeer && !this.#burst.isShortMessage(this.#queue.length);
-  }
-
-  becomeBulk(): void {
-    this.#burst.promote();
   }
 
   /** Whether the flow may use a message channel. Its first bytes must stay behind its OPEN or ACCEPT. */

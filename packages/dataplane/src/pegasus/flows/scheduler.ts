@@ -131,7 +131,6 @@ export class Scheduler {
   }
 
   #channelFor(flow: MuxFlow): MuxChannel | "bulk" | undefined {
-    if (!flow.isBulk && flow.mayBecomeBulk && this.#isBulkSooner(flow.sendableBytes)) flow.becomeBulk();
     if (flow.isBulk && this.#bulkChannels.some(({ isUp }) => isUp)) return "bulk";
     if (!flow.hasShortMessage) return this.#first;
     if (this.#messageSenders.size < MOST_COUNTED_SENDERS) this.#messageSenders.add(flow.id);
@@ -140,15 +139,21 @@ export class Scheduler {
     return channels.length === 0 ? this.#first : channels[flow.id % channels.length];
   }
 
+  /** The bytes that the first channel can send without waiting for its congestion window, if that wait matters. */
+  #firstRoomBytes(): number {
+    const first = this.#first;
+    const hasChoice = (first?.roundTripMs ?? 0) >= SHORTEST_PATH_MS && this.#bulkChannels.some(({ isUp }) => isUp);
+    return (hasChoice ? first?.roomBytes : undefined) ?? Number.POSITIVE_INFINITY;
+  }
+
   /**
-   * Whether these bytes would wait for the first channel's congestion window, and are better off on a bulk channel: because
-   * one is free, or because they would hold up the small flows.
+   * Whether bytes that do not fit into the first channel's congestion window are better off on a bulk channel: because one
+   * is free, or because they would hold up the small flows.
    */
   #isBulkSooner(bytes: number): boolean {
-    const hasRoom = (channel: MuxChannel | undefined): boolean => (channel?.roomBytes ?? bytes) >= bytes;
-    if ((this.#first?.roundTripMs ?? 0) < SHORTEST_PATH_MS || hasRoom(this.#first)) return false;
     if (bytes > MOST_WAITING_BYTES) return true;
-    return this.#bulkFlows.size === 0 && this.#bulkChannels.some((channel) => channel.isReady && hasRoom(channel));
+    const isFree = (channel: MuxChannel): boolean => channel.isReady && (channel.roomBytes ?? bytes) >= bytes;
+    return this.#bulkFlows.size === 0 && this.#bulkChannels.some(isFree);
   }
 
   dequeue(flow: MuxFlow): void {
@@ -240,6 +245,7 @@ export class Scheduler {
     const served = new Set<MuxFlow>();
     const flows = this.#queueOf(channel);
     const most = channel.writeBytes;
+    let roomBytes: number | undefined;
     // The loop also visits flows that are added meanwhile, so a flow with more data gets its next turn after the
     // others.
     for (const flow of flows) {
@@ -247,10 +253,23 @@ export class Scheduler {
       const credit = this.#options.pool.available(channel.role === "bulk");
       if (credit === 0 && !flow.isFinDue) continue;
       this.dequeue(flow);
-      bytes += this.#takeTurn(flow, Math.min(credit, most - bytes), pieces, take);
+      let turnBytes = Math.min(credit, most - bytes);
+      // A flow fills the window before it overflows, so that the window grows until the small flows fit.
+      if (channel === this.#first && flow.mayUseBulk) {
+        roomBytes ??= this.#firstRoomBytes();
+        if (bytes < roomBytes) turnBytes = Math.min(turnBytes, roomBytes - bytes);
+        else if (this.#isBulkSooner(flow.sendableBytes)) {
+          flow.waitsIn = this.#bulkFlows.add(flow);
+          continue;
+        }
+      }
+      bytes += this.#takeTurn(flow, turnBytes, pieces, take);
       served.add(flow);
     }
-    if (bytes === 0) return;
+    if (bytes === 0) {
+      if (channel === this.#first) this.#scheduleBulk();
+      return;
+    }
     channel.write(pieces, bytes);
     for (const giveBack of borrowed) giveBack();
     let isInteractive = false;

@@ -172,6 +172,22 @@ export function withoutPacing(socket: net.Socket, write: () => void): void {
   if (isSwitched && fdOf(socket) === fd) useBbr(fd);
 }
 
+/** BBR begins its startup phase again, with the present congestion window. A socket without BBR does not change. */
+export function restartBbr(socket: net.Socket): void {
+  withoutPacing(socket, () => {});
+}
+
+/**
+ * Selects Reno's slow start, which lasts until the next loss. Reno alone would keep its threshold, but a start of BBR
+ * resets that threshold. A socket without BBR does not change.
+ */
+export function slowStart(socket: net.Socket): void {
+  const fd = fdOf(socket);
+  if (fd === undefined || !socketsWithBbr.has(socket)) return;
+  restartBbr(socket);
+  useReno(fd);
+}
+
 /** Limits the rate at which the kernel sends, or lifts the limit. */
 export function limitRate(socket: net.Socket, bytesPerMs: number | undefined): void {
   const fd = fdOf(socket);

@@ -1,7 +1,6 @@
 import type net from "node:net";
 import { libc } from "../../base/linux/libc.ts";
-import type { FlightSample } from "./congestion/flight-meter.ts";
-import type { BbrModel, PathSample } from "./congestion/rate-limit.ts";
+import type { BbrModel, TcpSample } from "./congestion/tcp-sample.ts";
 import { fdOf } from "./node-internals.ts";
 
 /** Reads the kernel's measurements of a TCP connection (tcp(7)). */
@@ -11,30 +10,25 @@ export function modelOf(socket: net.Socket): BbrModel | undefined {
   const fd = fdOf(socket);
   infoLength.writeUInt32LE(info.length);
   if (fd === undefined || libc().getsockopt(fd, IPPROTO_TCP, TCP_CC_INFO, info, infoLength) !== 0) return undefined;
-  if (infoLength.readUInt32LE() !== BBR_INFO_BYTES) return undefined;
-  return {
-    bytesPerMs: Number(info.readBigUInt64LE(0)) / 1000,
-    leastRoundTripMs: info.readUInt32LE(8) / 1000,
-    gain: info.readUInt32LE(12) / BBR_UNIT_GAIN,
-  };
+  return parseBbrInfo(info.subarray(0, infoLength.readUInt32LE()));
+}
+
+/** BBRv3 appends further fields. The structures of other algorithms are shorter. */
+export function parseBbrInfo(bytes: Buffer): BbrModel | undefined {
+  if (bytes.length < BBR_INFO_BYTES) return undefined;
+  return { bytesPerMs: Number(bytes.readBigUInt64LE(0)) / 1000, gain: bytes.readUInt32LE(12) / BBR_UNIT_GAIN };
 }
 
 const BBR_INFO_BYTES = 20;
 const BBR_UNIT_GAIN = 256;
 
 /** The kernel's measurements of a connection. */
-export interface PathMeasure extends PathSample, FlightSample {
+export interface PathMeasure extends TcpSample {
   /** The rate at which the kernel sends now. */
   readonly bytesPerMs: number;
-  /** Whether the other side has acknowledged everything. */
-  readonly isIdle: boolean;
-  readonly unsentBytes: number;
-  /** The segments that were retransmitted, or wait for their retransmission. */
-  readonly lostSegments: number;
-  /** The congestion window. */
-  readonly windowBytes: number;
-  /** The time since the last data was sent, and the retransmission timeout. */
-  readonly silentMs: number;
+  /** Whether TCP is repairing a loss. */
+  readonly isRecovering: boolean;
+  /** The retransmission timeout. */
   readonly timeoutMs: number;
   /** The packets that have arrived out of order. */
   readonly receivedOutOfOrder: number;
@@ -54,14 +48,14 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
   return {
     roundTripMs: info.readUInt32LE(RTT_AT) / 1000,
     bytesPerMs: Number(info.readBigUInt64LE(PACING_AT)) / 1000,
-    deliveredPerMs: Number(info.readBigUInt64LE(DELIVERY_AT)) / 1000,
-    lostShare: info.readUInt32LE(LOST_AT) / Math.max(FEWEST_PACKETS, info.readUInt32LE(UNACKED_AT)),
     lostSegments: info.readUInt32LE(RESENT_AT) + info.readUInt32LE(LOST_AT) - info.readUInt32LE(RETRANSMITTING_AT),
+    isRecovering: info.readUInt8(CA_STATE_AT) >= TCP_CA_RECOVERY,
     isIdle: info.readUInt32LE(UNACKED_AT) === 0 && info.readUInt32LE(NOTSENT_AT) === 0,
     leastRoundTripMs: info.readUInt32LE(MIN_RTT_AT) / 1000,
     unsentBytes: info.readUInt32LE(NOTSENT_AT),
     segmentBytes: info.readUInt32LE(MSS_AT),
     windowBytes: info.readUInt32LE(WINDOW_AT) * info.readUInt32LE(MSS_AT),
+    thresholdBytes: info.readUInt32LE(THRESHOLD_AT) * info.readUInt32LE(MSS_AT),
     inFlightBytes: (info.readUInt32LE(UNACKED_AT) - notOnPath) * info.readUInt32LE(MSS_AT),
     sentBytes: info.readUIntLE(BYTES_SENT_AT, 6) - info.readUIntLE(BYTES_RESENT_AT, 6),
     acknowledgedBytes: info.readUIntLE(BYTES_ACKED_AT, 6),
@@ -74,12 +68,10 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
   };
 }
 
-/** The minimum denominator of the loss fraction, because one or two losses among a few packets are not meaningful. */
-const FEWEST_PACKETS = 30;
-
 /** The beginning of struct tcp_info, with tcpi_rtt in microseconds and rates in bytes per second. */
 const info = Buffer.alloc(228);
 const infoLength = Buffer.alloc(4);
+const CA_STATE_AT = 1;
 const RTO_AT = 8;
 const MSS_AT = 16;
 const UNACKED_AT = 24;
@@ -88,6 +80,7 @@ const LOST_AT = 32;
 const RETRANSMITTING_AT = 36;
 const LAST_SENT_AT = 44;
 const RTT_AT = 68;
+const THRESHOLD_AT = 76;
 const WINDOW_AT = 80;
 const RESENT_AT = 100;
 const PACING_AT = 104;
@@ -95,7 +88,6 @@ const BYTES_ACKED_AT = 120;
 const SEGMENTS_AT = 136;
 const NOTSENT_AT = 144;
 const MIN_RTT_AT = 148;
-const DELIVERY_AT = 160;
 const DELIVERED_AT = 192;
 const BYTES_SENT_AT = 200;
 const BYTES_RESENT_AT = 208;
@@ -103,5 +95,6 @@ const DUPLICATED_AT = 216;
 const OUT_OF_ORDER_AT = 224;
 
 const IPPROTO_TCP = 6;
+const TCP_CA_RECOVERY = 3;
 const TCP_INFO = 11;
 const TCP_CC_INFO = 26;

@@ -6,10 +6,9 @@ import type { PeerLink, Receiver } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
 import { ProtocolError } from "../frames/frame.ts";
 import type { LinkHandlers } from "../peers/network.ts";
-import { BurstAllowance } from "./congestion/burst-allowance.ts";
-import { FlightGate } from "./congestion/flight-gate.ts";
 import type { PathRate } from "./congestion/path-rate.ts";
-import { LinkPacing } from "./link-pacing.ts";
+import { SmallFlowsControl } from "./congestion/small-flows.ts";
+import { LinkControl } from "./link-control.ts";
 import { TrafficCounter } from "./link-traffic.ts";
 import { fdOf, readInto } from "./node-internals.ts";
 import { pathRateOf } from "./path-rates.ts";
@@ -64,10 +63,9 @@ export class TlsLink implements PeerLink {
   #adaptedAt = 0;
   /** Both are undefined if the kernel knows nothing of the path. */
   readonly #rate: PathRate | undefined;
-  readonly #pacing: LinkPacing | undefined;
-  readonly #gate = new FlightGate(() => measurePath(this.#socket));
+  readonly #control: LinkControl | undefined;
   /** Present if the link carries small flows. */
-  #bursts: BurstAllowance | undefined;
+  #smallFlows: SmallFlowsControl | undefined;
   #leastRoundTripMs = 0;
   /** The activity since the last sample: the bytes written, and whether any had to wait. */
   #sampled = { bytes: 0, isBacklogged: false };
@@ -89,7 +87,7 @@ export class TlsLink implements PeerLink {
     this.remoteAddress = withoutMapping(options.socket.remoteAddress);
     if (this.isRelayed) this.#writeBytes = WRITE_BYTES;
     this.#rate = this.#findRate();
-    this.#pacing = this.#rate && new LinkPacing(this.#socket, this.#rate);
+    this.#control = this.#rate && new LinkControl(this.#socket, this.#rate);
     this.#listen();
   }
 
@@ -113,14 +111,15 @@ export class TlsLink implements PeerLink {
 
   /** The maximum number of bytes to write now. Data that waits in the kernel delays all flows behind it. */
   get writeBytes(): number {
-    return Math.min(this.#writeBytes, this.#gate.roomBytes);
+    return Math.min(this.#writeBytes, this.#control?.roomBytes ?? Number.POSITIVE_INFINITY);
   }
 
   /** Leaves one segment to the headers of TLS and of the frames. */
   get roomBytes(): number {
     const path = this.#isIndirect ? undefined : measurePath(this.#socket);
     if (path === undefined) return Number.POSITIVE_INFINITY;
-    return path.unsentBytes > 0 ? 0 : path.windowBytes - path.inFlightBytes - path.segmentBytes;
+    const windowBytes = this.#smallFlows?.windowBytes(path, this.bytesPerMs) ?? path.windowBytes;
+    return windowBytes - path.inFlightBytes - path.unsentBytes - path.segmentBytes;
   }
 
   /** Calls `written` when the link can accept the next write. The bytes must not change until then. */
@@ -131,20 +130,22 @@ export class TlsLink implements PeerLink {
     this.#options.keepalive?.beforeWrite();
     const write = (): boolean =>
       this.#socket.write(bytes, (error) => {
-        if (!error) this.#gate.pass(written);
+        if (error) return;
+        if (this.#control === undefined) written();
+        else this.#control.pass(written);
       });
-    const path = this.#bursts && this.#leastRoundTripMs >= SHORTEST_PATH_MS ? measurePath(this.#socket) : undefined;
-    if (path && this.#bursts?.take(bytes.length, path, performance.now())) withoutPacing(this.#socket, write);
+    const path = this.#smallFlows && this.#leastRoundTripMs >= SHORTEST_PATH_MS ? measurePath(this.#socket) : undefined;
+    if (path && this.#smallFlows?.takeBurst(bytes.length, path, performance.now())) withoutPacing(this.#socket, write);
     else write();
   }
 
   carrySmallFlows(): void {
-    this.#bursts = new BurstAllowance();
-    this.#pacing?.carrySmallFlows();
+    this.#smallFlows = new SmallFlowsControl();
+    this.#control?.carrySmallFlows();
   }
 
   yieldToInteractive(): void {
-    if (this.#bursts === undefined) this.#gate.activate();
+    this.#control?.yieldToInteractive();
   }
 
   /** Undefined if the kernel knows nothing of the path. */
@@ -161,7 +162,7 @@ export class TlsLink implements PeerLink {
       duplicated: path.duplicatedSegments,
     };
     this.#counted = counted;
-    const rate = this.#rate;
+    const rate = this.#rate?.state;
     return {
       fingerprint: this.fingerprint,
       address: withoutZone(this.remoteAddress),
@@ -169,11 +170,11 @@ export class TlsLink implements PeerLink {
       roundTripMs: path.roundTripMs,
       baseMs: path.leastRoundTripMs,
       segmentBytes: path.segmentBytes,
-      carriesSmallFlows: this.#bursts !== undefined,
+      carriesSmallFlows: this.#smallFlows !== undefined,
       delivered: Math.max(0, counted.delivered - before.delivered),
       resent: Math.max(0, counted.resent - before.resent),
       duplicated: Math.max(0, counted.duplicated - before.duplicated),
-      isBacklogged: isBacklogged || path.unsentBytes > 0 || this.#gate.isHolding,
+      isBacklogged: isBacklogged || path.unsentBytes > 0 || this.#control?.isHolding === true,
       rate: rate && { localAddress: this.localAddress ?? "", bytesPerMs: rate.bytesPerMs, isLimit: rate.isLimit },
     };
   }
@@ -216,7 +217,7 @@ export class TlsLink implements PeerLink {
     if (path === undefined) return;
     this.#leastRoundTripMs = path.leastRoundTripMs;
     this.#sampled.isBacklogged ||= path.unsentBytes > 0;
-    this.#pacing?.adapt(path, this.#adaptedAt, writeBytes);
+    this.#control?.adapt(path, this.#adaptedAt, writeBytes);
     const ms = Math.min(TLS_LINK_TIMING.maxUnsentMs, Math.max(TLS_LINK_TIMING.minUnsentMs, path.roundTripMs));
     const bytes = Math.min(MAX_UNSENT_BYTES, Math.max(MIN_UNSENT_BYTES, Math.round(path.bytesPerMs * ms)));
     if (Math.abs(bytes - this.#unsentBytes) < this.#unsentBytes / 4) return;

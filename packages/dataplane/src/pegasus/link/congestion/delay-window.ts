@@ -1,20 +1,12 @@
 /**
- * Limits a link's bulk data in flight according to the queueing delay that it causes. BBR remembers a mobile uplink's
- * best rate for ten round trips, so it builds a long queue whenever the rate falls. This window follows the rate at
- * once. Pure.
+ * Computes the bulk data that a link should have in flight: what the path delivers at the link's recent rate during the
+ * floor plus an **allowance** for the link's own queue, as in FAST TCP. Pure.
  *
- * - The **floor** is the round trip that remains if this link sends almost nothing. It includes the queue of a
- *   neighbour, which is a competing flow on the same path.
- * - The **allowance** is the delay that this link may add to the floor.
- * - The **window** is the data that the path delivers at its recent rate during floor plus allowance, as in FAST TCP.
- * - A **drain** shrinks the window for a round trip, to measure the floor again.
- *
- * If a queue survives a drain, yielding does not help. The allowance then grows with that queue, so that the link keeps
- * its share. Copa distinguishes its own queue from a neighbour's in a similar way (Arun and Balakrishnan, NSDI 2018).
+ * Unlike BBR's window, this window follows a falling rate at once, and it follows a floor that has risen.
  */
 
 import { DELAY_WINDOW_TIMING } from "../../../base/timing/pegasus.ts";
-import { FlightMeter, type FlightReading, type FlightSample } from "./flight-meter.ts";
+import type { PathEstimate } from "./path-estimator.ts";
 
 const ALLOWANCE = {
   leastMs: 22,
@@ -31,174 +23,86 @@ const ALLOWANCE = {
    * a burst.
    */
   stallShare: 0.8,
-  /** A multiple of a neighbour's queueing delay. With this factor, the window is no tighter than BBR's own. */
-  neighbourFactor: 2,
 } as const;
+/**
+ * Beside a neighbour, a link takes this share of the path's rate. Shares are in proportion to the data in flight, so without
+ * a known rate, the link aims at a round trip of about two floors. It never aims at more than `mostFloors`.
+ */
+const FAIR = { share: 0.5, floors: 1.9, mostFloors: 2.5 } as const;
 /** Links that share a queue converge on equal windows, because each link adds these segments. */
 const EXTRA_SEGMENTS = 3;
 const FEWEST_SEGMENTS = 4;
 /** The window shrinks by at most this share of the delivered bytes. So it halves in a round trip, and an outage does not change it. */
 const SHRINK_SHARE = 0.5;
-/** A drain keeps this share of the data in flight that would fill an empty path. */
-const DRAIN_SHARE = 0.75;
-/**
- * Drains start at multiples of a period, so that all links drain together. The period doubles until it spans this many
- * round trips.
- */
-const DRAIN_PERIOD = { shortestMs: 1000, roundTrips: 10 } as const;
-
-/** The path has no queue, so BBR alone decides. */
-interface Open {
-  readonly name: "open";
-}
-
-interface Limiting {
-  readonly name: "limiting";
-  readonly windowBytes: number;
-}
-
-/** The window stays small for more than a round trip, in which all links of this host empty their part of the queue. */
-interface Draining {
-  readonly name: "draining";
-  readonly windowBytes: number;
-  readonly windowAfterwardsBytes: number;
-  readonly untilMs: number;
-}
-
-/**
- * The window is restored. The data sent during the drain is being acknowledged, and its minimum round trip becomes the
- * new floor.
- */
-interface Measuring {
-  readonly name: "measuring";
-  readonly windowBytes: number;
-  readonly untilBytes: number;
-  readonly leastRoundTripMs: number;
-}
-
-type Phase = Open | Limiting | Draining | Measuring;
-
-/** A sample, and the values derived from it. */
-interface Step {
-  readonly sample: FlightSample;
-  readonly reading: FlightReading;
-  readonly nowMs: number;
-  readonly isNewDrainPeriod: boolean;
-  readonly allowanceMs: number;
-  /** The delay beyond the floor. */
-  readonly queueMs: number;
-  /** Whether the path has almost no queue, not even a neighbour's. */
-  readonly isCalm: boolean;
-  /** The window that fits the current rate. Undefined while the rate is unknown. */
-  readonly fittingBytes: number | undefined;
-}
 
 export class DelayWindow {
-  #phase: Phase = { name: "open" };
-  #meter = new FlightMeter();
-  #floorMs = 0;
-  /** When the path was last calm, and when it last had a queue. */
-  #calmAtMs = Number.NEGATIVE_INFINITY;
-  #queuedAtMs = Number.NEGATIVE_INFINITY;
-  #sampledAtMs = Number.NEGATIVE_INFINITY;
+  #bytes: number | undefined;
+  /** The round trip at which the path's queue last overflowed. */
+  #overflow = { roundTripMs: 0, atMs: Number.NEGATIVE_INFINITY };
+  #lostSegments = 0;
 
-  /**
-   * Returns the maximum number of bytes that the kernel should hold for this link, or undefined if there is no limit.
-   * Call it every few milliseconds while the link has data.
-   * @param nowMs the time by a clock that all workers share. That clock may be set backwards.
-   */
-  next(sample: FlightSample, nowMs: number): number | undefined {
-    const step = this.#measure(sample, nowMs);
-    if (step.isCalm) this.#calmAtMs = nowMs;
-    else this.#queuedAtMs = nowMs;
-
-    const before = this.#phase;
-    if (before.name === "open") this.#phase = whileOpen(step);
-    else if (before.name === "limiting") this.#phase = this.#whileLimiting(before, step);
-    else if (before.name === "draining") this.#phase = whileDraining(before, step);
-    else this.#phase = this.#whileMeasuring(before, step);
-    return this.#phase.name === "open" ? undefined : atLeastFewest(this.#phase.windowBytes, sample);
+  lift(): void {
+    this.#bytes = undefined;
   }
 
-  #measure(sample: FlightSample, nowMs: number): Step {
-    const { leastRoundTripMs, segmentBytes } = sample;
-    const pauseMs = nowMs - this.#sampledAtMs;
-    this.#sampledAtMs = nowMs;
-    if (pauseMs < 0 || pauseMs > DELAY_WINDOW_TIMING.longestPauseMs) {
-      this.#phase = { name: "open" };
-      this.#meter = new FlightMeter();
-      this.#floorMs = leastRoundTripMs;
-      this.#calmAtMs = nowMs;
+  /** Returns undefined until the link's queue has exceeded the allowance, or the floor has shifted. */
+  next(path: PathEstimate): number | undefined {
+    const { sample, roundTrip, flight, fullness } = path;
+    if (roundTrip.isShifted) this.#bytes = this.#afterShift(path);
+    const longestMs = this.#longestMs(path);
+    if (flight.bytesPerMs !== undefined) {
+      const targetMs = Math.max(fairMs(path, flight.bytesPerMs), Math.min(wantedMs(path), longestMs));
+      const fittingBytes = flight.bytesPerMs * targetMs + EXTRA_SEGMENTS * sample.segmentBytes;
+      // Without a queue, a low rate only means that the link had little to send.
+      const isTooLarge = roundTrip.currentMs > targetMs || fullness === "dropping";
+      const shrinkBytes = isTooLarge ? SHRINK_SHARE * flight.deliveredBytes : 0;
+      if (this.#bytes !== undefined) this.#bytes = Math.max(fittingBytes, this.#bytes - shrinkBytes);
+      else if (isTooLarge && roundTrip.isQueued) this.#bytes = fittingBytes;
     }
-    const reading = this.#meter.read(sample, this.#floorMs, nowMs);
-    this.#floorMs = Math.max(leastRoundTripMs, Math.min(this.#floorMs, reading.roundTripMs));
-    const reserveMs = Math.max(ALLOWANCE.leastMs, ALLOWANCE.roundTripShare * leastRoundTripMs);
-    const neededShare = Math.min(1, Math.max(ALLOWANCE.steadyShare, reading.variation / ALLOWANCE.variation));
-    const stallMs = ALLOWANCE.stallShare * reading.stallMs;
-    const allowanceMs =
-      neededShare * reserveMs + stallMs + ALLOWANCE.neighbourFactor * (this.#floorMs - leastRoundTripMs);
-    const { bytesPerMs } = reading;
-    return {
-      sample,
-      reading,
-      nowMs,
-      isNewDrainPeriod: nowMs % drainPeriodMs(reading.roundTripMs) < pauseMs,
-      allowanceMs,
-      queueMs: reading.roundTripMs - this.#floorMs,
-      isCalm: reading.roundTripMs - leastRoundTripMs <= (reserveMs + stallMs) / 2,
-      fittingBytes:
-        bytesPerMs === undefined
-          ? undefined
-          : bytesPerMs * (this.#floorMs + allowanceMs) + EXTRA_SEGMENTS * segmentBytes,
-    };
+    return this.#bytes === undefined ? undefined : Math.max(FEWEST_SEGMENTS * sample.segmentBytes, this.#bytes);
   }
 
-  #whileLimiting(phase: Limiting, step: Step): Open | Limiting | Draining {
-    const { sample, reading, nowMs, allowanceMs, queueMs, fittingBytes = phase.windowBytes } = step;
-    if (nowMs - this.#queuedAtMs > DELAY_WINDOW_TIMING.calmMs) return { name: "open" };
-    // Shrink only if there is a queue. Without a queue, a low rate only means that the link had little to send.
-    const shrinkBytes = queueMs > allowanceMs ? SHRINK_SHARE * reading.deliveredBytes : 0;
-    const windowBytes = Math.max(fittingBytes, phase.windowBytes - shrinkBytes);
-    const isStanding = nowMs - this.#calmAtMs > DELAY_WINDOW_TIMING.standingMs;
-    if (!isStanding || !step.isNewDrainPeriod) return { name: "limiting", windowBytes };
-    return {
-      name: "draining",
-      windowBytes: (DRAIN_SHARE * fittingBytes * sample.leastRoundTripMs) / (this.#floorMs + allowanceMs),
-      windowAfterwardsBytes: windowBytes,
-      untilMs: nowMs + reading.roundTripMs + sample.leastRoundTripMs,
-    };
+  /** The window starts as the kernel's. Without a queue, it doubles in each round trip until it holds the known rate. */
+  #afterShift({ sample, roundTrip, flight, rate }: PathEstimate): number {
+    const knownBytes = rate.bytesPerMs > 0 ? rate.bytesPerMs * roundTrip.floorMs : Number.POSITIVE_INFINITY;
+    const bytes = this.#bytes ?? Math.min(sample.windowBytes, knownBytes);
+    const hasRoom = bytes < knownBytes && !exceedsFloor(roundTrip);
+    return hasRoom ? Math.min(knownBytes, bytes + flight.deliveredBytes) : bytes;
   }
 
-  #whileMeasuring(phase: Measuring, { sample, reading }: Step): Limiting | Measuring {
-    const leastRoundTripMs = Math.min(phase.leastRoundTripMs, reading.roundTripMs);
-    if (sample.acknowledgedBytes < phase.untilBytes) return { ...phase, leastRoundTripMs };
-    this.#floorMs = leastRoundTripMs;
-    this.#meter.restartRate();
-    return { name: "limiting", windowBytes: phase.windowBytes };
+  /** For a while after an overflow, the link uses at most half of the path's queue. */
+  #longestMs({ sample, roundTrip, fullness, nowMs }: PathEstimate): number {
+    const { currentMs, floorMs, noiseMs, isShifted } = roundTrip;
+    // A neighbour backs off after a single loss. A link that ignored that loss would take the neighbour's share.
+    const hasLost = sample.lostSegments > this.#lostSegments && isShifted && exceedsFloor(roundTrip);
+    this.#lostSegments = sample.lostSegments;
+    const isRecent = nowMs - this.#overflow.atMs <= DELAY_WINDOW_TIMING.overflowMs;
+    if (hasLost || fullness === "dropping")
+      this.#overflow = { roundTripMs: Math.max(currentMs, isRecent ? this.#overflow.roundTripMs : 0), atMs: nowMs };
+    return isRecent
+      ? floorMs + Math.max(noiseMs, (this.#overflow.roundTripMs - floorMs) / 2)
+      : Number.POSITIVE_INFINITY;
   }
 }
 
-function whileDraining(phase: Draining, { sample, reading, nowMs, isCalm }: Step): Draining | Measuring {
-  const hasShrunk = sample.inFlightBytes <= atLeastFewest(phase.windowBytes, sample);
-  if (!isCalm && (!hasShrunk || nowMs < phase.untilMs)) return phase;
-  return {
-    name: "measuring",
-    windowBytes: phase.windowAfterwardsBytes,
-    untilBytes: sample.sentBytes + sample.segmentBytes,
-    leastRoundTripMs: reading.roundTripMs,
-  };
+function exceedsFloor({ currentMs, floorMs, noiseMs }: PathEstimate["roundTrip"]): boolean {
+  return currentMs > floorMs + noiseMs;
 }
 
-function whileOpen({ isCalm, queueMs, allowanceMs, fittingBytes }: Step): Open | Limiting {
-  const isQueued = !isCalm && queueMs > allowanceMs && fittingBytes !== undefined;
-  return isQueued ? { name: "limiting", windowBytes: fittingBytes } : { name: "open" };
+/** The floor plus the allowance. */
+function wantedMs({ roundTrip, flight, rate }: PathEstimate): number {
+  const { floorMs, leastMs, noiseMs, isShifted } = roundTrip;
+  const reserveMs = Math.max(ALLOWANCE.leastMs, ALLOWANCE.roundTripShare * leastMs);
+  const neededShare = Math.min(1, Math.max(ALLOWANCE.steadyShare, flight.variation / ALLOWANCE.variation));
+  const allowanceMs = neededShare * reserveMs + ALLOWANCE.stallShare * flight.stallMs;
+  if (isShifted) return (rate.isLimit ? 1 : FAIR.floors) * floorMs + allowanceMs;
+  // A floor that is a little raised may be a neighbour's short queue, so the link may add as much again.
+  return floorMs + allowanceMs + Math.max(0, floorMs - leastMs - noiseMs);
 }
 
-function drainPeriodMs(roundTripMs: number): number {
-  const doublings = Math.ceil(Math.log2((DRAIN_PERIOD.roundTrips * roundTripMs) / DRAIN_PERIOD.shortestMs));
-  return DRAIN_PERIOD.shortestMs * 2 ** Math.max(0, doublings);
-}
-
-function atLeastFewest(windowBytes: number, { segmentBytes }: FlightSample): number {
-  return Math.max(FEWEST_SEGMENTS * segmentBytes, windowBytes);
+/** The time in which the link's rate delivers the window that gives the link its fair share. 0 if that share is unknown. */
+function fairMs({ roundTrip, rate }: PathEstimate, bytesPerMs: number): number {
+  if (!roundTrip.isShifted || !rate.isLimit) return 0;
+  const fairBytes = FAIR.share * rate.bytesPerMs * roundTrip.currentMs;
+  return Math.min(FAIR.mostFloors * roundTrip.floorMs, fairBytes / bytesPerMs);
 }

@@ -1,23 +1,9 @@
-/** Derives a link's round trip, delivery rate and stalls from the kernel's counters, which are polled every few milliseconds. Pure. */
+/** Measures a link's rate over the last few round trips, and how unevenly the path delivers. Pure. */
 import { FLIGHT_METER_TIMING } from "../../../base/timing/pegasus.ts";
-
-/** The kernel's counters of a connection. */
-export interface FlightSample {
-  /** The smoothed and the minimum round-trip time. */
-  readonly roundTripMs: number;
-  readonly leastRoundTripMs: number;
-  readonly segmentBytes: number;
-  /** The bytes that are on the path: sent, and neither acknowledged nor lost. */
-  readonly inFlightBytes: number;
-  /** Positions in the stream. */
-  readonly sentBytes: number;
-  readonly acknowledgedBytes: number;
-  /** The segments that have arrived, including segments after a lost segment. The counter has 32 bits. */
-  readonly deliveredSegments: number;
-}
+import type { RoundTrip } from "./round-trip.ts";
+import type { TcpSample } from "./tcp-sample.ts";
 
 export interface FlightReading {
-  readonly roundTripMs: number;
   /** The bytes delivered since the previous sample. */
   readonly deliveredBytes: number;
   /** The mean of the last few round trips. Undefined until the samples span that time. */
@@ -32,16 +18,13 @@ const RATE_SPAN = { roundTrips: 3, leastMs: 75 } as const;
 
 interface Mark {
   readonly atMs: number;
-  readonly value: number;
+  readonly segments: number;
 }
 
 export class FlightMeter {
-  /** The positions that are not acknowledged yet, with the times at which they were sent. */
-  readonly #sent: Mark[] = [];
   /** The recent counts of delivered segments. */
   #delivered: Mark[] = [];
   #previous: Mark | undefined;
-  #latestRoundTripMs = Number.POSITIVE_INFINITY;
   #progressAtMs: number | undefined;
   #stallMs = 0;
   #meanRate: number | undefined;
@@ -49,9 +32,8 @@ export class FlightMeter {
   #variation = 0.2;
   #previousRoundTripMs = Number.POSITIVE_INFINITY;
 
-  /** @param floorMs the round trip without this link's own queue. */
-  read(sample: FlightSample, floorMs: number, nowMs: number): FlightReading {
-    const present = { atMs: nowMs, value: sample.deliveredSegments };
+  read(sample: TcpSample, roundTrip: RoundTrip, nowMs: number): FlightReading {
+    const present = { atMs: nowMs, segments: sample.deliveredSegments };
     const previous = this.#previous ?? present;
     this.#previous = present;
     const deliveredBytes = segmentsBetween(previous, present) * sample.segmentBytes;
@@ -64,13 +46,11 @@ export class FlightMeter {
     if (deliveredBytes > 0 || sample.inFlightBytes === 0) this.#progressAtMs = nowMs;
     // The link has had nothing to send, so the time until its next delivery is not a stall.
     if (sample.sentBytes <= sample.acknowledgedBytes) this.#progressAtMs = undefined;
+    this.#previousRoundTripMs = roundTrip.currentMs;
 
-    const roundTripMs = this.#measureRoundTrip(sample, nowMs);
-    this.#previousRoundTripMs = roundTripMs;
-    const segmentsPerMs = this.#measureRate(present, floorMs);
+    const segmentsPerMs = this.#measureRate(present, roundTrip.floorMs);
     if (segmentsPerMs !== undefined) this.#noteRate(segmentsPerMs, nowMs - previous.atMs);
     return {
-      roundTripMs,
       deliveredBytes,
       bytesPerMs: segmentsPerMs === undefined ? undefined : segmentsPerMs * sample.segmentBytes,
       stallMs: this.#stallMs,
@@ -78,22 +58,9 @@ export class FlightMeter {
     };
   }
 
-  /** Discards the rate's history, because the link has sent less than it could. */
+  /** Discards the rate's history, because the link has sent less than it could. The next delivery begins a new one. */
   restartRate(): void {
     this.#delivered = [];
-  }
-
-  /**
-   * Returns the lower of two estimates. The kernel's smoothed round trip lags by seconds if few packets flow. The time
-   * until a position is acknowledged does not lag, but a lost packet lengthens it.
-   */
-  #measureRoundTrip({ sentBytes, acknowledgedBytes, roundTripMs }: FlightSample, nowMs: number): number {
-    while (this.#sent[0] !== undefined && this.#sent[0].value <= acknowledgedBytes) {
-      this.#latestRoundTripMs = nowMs - this.#sent[0].atMs;
-      this.#sent.shift();
-    }
-    if (sentBytes > (this.#sent.at(-1)?.value ?? acknowledgedBytes)) this.#sent.push({ atMs: nowMs, value: sentBytes });
-    return Math.min(roundTripMs, this.#latestRoundTripMs);
   }
 
   #noteRate(rate: number, elapsedMs: number): void {
@@ -115,5 +82,5 @@ export class FlightMeter {
 }
 
 function segmentsBetween(earlier: Mark, later: Mark): number {
-  return (later.value - earlier.value) >>> 0;
+  return (later.segments - earlier.segments) >>> 0;
 }

@@ -17,10 +17,19 @@ export interface Delivery {
   readonly wasBacklogged: boolean;
 }
 
+export interface RateState {
+  /** 0 until the path has delivered enough for a measurement. */
+  readonly bytesPerMs: number;
+  /** Whether the path is known to have no more than that rate. */
+  readonly isLimit: boolean;
+  /** Whether the path drops packets at its limit before it has a queue. */
+  readonly isShallow: boolean;
+}
+
 /** The rate of a full path is the median of this many deliveries, because a single stall or burst distorts a delivery. */
 const DELIVERIES = { fewest: 3, most: 5 } as const;
 /** A path that delivers this multiple of its last limit, and is not full, has an unknown limit again. */
-export const OUTGROWN_FACTOR = 1.15;
+const OUTGROWN_FACTOR = 1.15;
 /** Below this share of the known rate, a link without a backlog has only met the queue of other traffic. */
 const OWN_QUEUE_SHARE = 0.8;
 /** A path whose round trip has changed by more than this factor is another path. */
@@ -38,11 +47,8 @@ export class PathRate {
 
   constructor(known?: KnownRate) {
     if (known === undefined) return;
-    this.#bytesPerMs = known.bytesPerMs;
     this.#baseMs = known.baseMs;
-    if (!known.isLimit) return;
-    this.#limitPerMs = known.bytesPerMs;
-    this.#recentPerMs = Array.from({ length: DELIVERIES.most }, () => known.bytesPerMs);
+    this.restore({ ...known, isShallow: false });
   }
 
   /** 0 until the path has delivered enough for a measurement. */
@@ -50,14 +56,17 @@ export class PathRate {
     return this.#bytesPerMs;
   }
 
-  /** Whether the path is known to have no more than {@link bytesPerMs}. */
-  get isLimit(): boolean {
-    return this.#limitPerMs !== undefined;
+  get state(): RateState {
+    return { bytesPerMs: this.#bytesPerMs, isLimit: this.#limitPerMs !== undefined, isShallow: this.#isShallow };
   }
 
-  /** Whether the path drops packets at its limit before it has a queue. */
-  get isShallow(): boolean {
-    return this.#isShallow;
+  /** Returns to an earlier state, unless the path has delivered more since. */
+  restore({ bytesPerMs, isLimit, isShallow }: RateState): void {
+    if (bytesPerMs < this.#bytesPerMs) return;
+    this.#bytesPerMs = bytesPerMs;
+    this.#isShallow = isShallow;
+    this.#limitPerMs = isLimit ? bytesPerMs : undefined;
+    this.#recentPerMs = isLimit ? Array.from({ length: DELIVERIES.most }, () => bytesPerMs) : [];
   }
 
   /** Takes the round trip of a new link. Forgets the rate if that link cannot be on the same path. */

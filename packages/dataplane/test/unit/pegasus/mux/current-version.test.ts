@@ -35,6 +35,23 @@ test.each([
   expect([dscp, hopLimit]).toEqual(expected);
 });
 
+test("an answer fills the first channel's congestion window, and only the rest takes a bulk channel", () => {
+  const sentOn = (at: number) =>
+    framesTo("dialler", writes).reduce(
+      (sum, frame) => sum + (frame.type === "data" && frame.channel === at ? frame.bytes.length : 0),
+      0,
+    );
+  const { open, run, writes } = createPair({ channels: 2, roomBytes: (at) => (at === 0 ? 20_000 - sentOn(0) : MB) });
+  const { entry, exit } = open();
+  exit.flow.accept();
+  entry.flow.write(filled(100));
+  run();
+  exit.flow.write(filled(60_000));
+  run();
+  expect([sentOn(0), sentOn(1)]).toEqual([20_000, 40_000]);
+  expect(entry.received()).toEqual(filled(60_000));
+});
+
 describe("the pool of credit", () => {
   /** Opens flows one at a time. Their readers do not read, and they send more data than the exit has memory for. */
   function stall() {

@@ -55,6 +55,8 @@ export interface PairOptions {
   readonly messageChannels?: number;
   /** The budget of each side. */
   readonly memoryBytes?: number;
+  /** The free part of a channel's congestion window, on a path of 100 ms. By default, the channels have no path. */
+  readonly roomBytes?: (channel: number) => number;
 }
 
 /** Two muxes, and channels that carry one write at a time when `run` is called. */
@@ -99,6 +101,9 @@ export function createPair(options: PairOptions = {}) {
         });
       },
     };
+    const { roomBytes } = options;
+    if (roomBytes)
+      Object.defineProperties(channel, { roundTripMs: { value: 100 }, roomBytes: { get: () => roomBytes(at) } });
     from.add(channel);
   };
   const numbers = (count: number, first: number) => Array.from({ length: count }, (_, at) => first + at);
