@@ -14,19 +14,17 @@ import {
   warmed,
 } from "./dataplane/tcp-contenders.ts";
 import { arcticTestbed, namespacesOf, type Open, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
-import { download, mbitOf } from "./dataplane/traffic.ts";
 import { limited, type Row, report, row, withBaseline } from "./support/report.ts";
-import { SERVERS, wanTestbed } from "./wan/testbed.ts";
 
 /**
- * Compares this checkout's data planes with those of the last release (or `--from COMMIT`): on a LAN, with idle flows, and on the
- * paths of `wan`. The part `site` needs a release that has networks, so it runs only on request.
+ * Compares this checkout's data planes with those of the last release (or `--from COMMIT`): on a LAN, and with idle flows.
+ * The part `site` needs a release that has networks, so it runs only on request.
  */
 
-const PARTS = { lan, idle, site, wan } as const;
+const PARTS = { lan, idle, site } as const;
 const { values } = parseFlags({
   options: {
-    part: { type: "string", multiple: true, default: ["lan", "idle", "wan"] },
+    part: { type: "string", multiple: true, default: ["lan", "idle"] },
     rounds: { type: "string", default: "5" },
     /** The number of idle flows, and how long their CPU time is measured. Pegasus probes each flow once a minute. */
     flows: { type: "string", default: "10000" },
@@ -117,29 +115,6 @@ async function site(open: Open): Promise<Row[]> {
     withBaseline(limited("an idle site: traffic in a month", "MB", ours.monthlyMb, 300), "release", release.monthlyMb),
     row("an idle site: CPU time", "% of a CPU", ours.cpuPercent, "release", release.cpuPercent, { atMost: 0.5 }),
   ];
-}
-
-async function wan(open: Open): Promise<Row[]> {
-  const stream = ({ name, world }: Testbed) => ({
-    name,
-    measure: async () => mbitOf(await download(world, "client", SERVERS.arctic, 6)),
-  });
-  const rows: Row[] = [];
-  for (const [roundTripMs, lossPercent] of [
-    [10, 0],
-    [100, 1],
-  ] as const) {
-    const line = { roundTripMs, lossPercent, downMbit: 300, upMbit: 300, queueMs: 100 };
-    const both = [await open(wanTestbed(line)), { ...(await open(wanTestbed(line, RELEASE))), name: "release" }];
-    const row = {
-      name: `${roundTripMs} ms, ${lossPercent} %: one stream`,
-      unit: "Mbit/s",
-      ours: "arctic",
-      rival: "release",
-    };
-    rows.push(medianRow({ ...row, rounds: await roundsOf(both, stream), of: Number, target: { atLeast: 0.95 } }));
-  }
-  return rows;
 }
 
 const rows: Row[] = [];

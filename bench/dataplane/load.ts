@@ -41,14 +41,6 @@ export function processorSeconds(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + (secondsOf(String(pid), true) ?? 0), 0);
 }
 
-/** Returns the running process and all its descendants. */
-export function processTree(pid: number): number[] {
-  const pids = readdirSync("/proc").filter((entry) => /^[0-9]+$/.test(entry));
-  const childrenByParent = Map.groupBy(pids, (child) => Number(/^PPid:\s+(\d+)/m.exec(fileOf(child, "status"))?.[1]));
-  const treeOf = (root: number): number[] => [root, ...(childrenByParent.get(root) ?? []).map(Number).flatMap(treeOf)];
-  return treeOf(pid);
-}
-
 export function namespaceOf(pid: string | number): string {
   try {
     return readlinkSync(`/proc/${pid}/ns/net`);

@@ -1,10 +1,9 @@
 import { fileURLToPath } from "node:url";
 import type { World } from "@arctic/testkit/hosts/world.ts";
 import type { Call } from "../../examples/quickstart/lines/call.ts";
-import { median } from "../support/report.ts";
 import { NODE, program } from "./testbeds.ts";
 
-/** Downloads, requests and calls between the hosts of a testbed. */
+/** Downloads and calls between the hosts of a testbed. */
 
 /** The bytes that arrived in each time step. */
 export interface Download {
@@ -13,8 +12,7 @@ export interface Download {
 }
 
 /** Used for both TCP and UDP. */
-export const PORT = "9600";
-export const UPLOAD_PORT = "9601";
+const PORT = "9600";
 const TRANSFER = [...NODE, program("transfer")];
 const CALL = [...NODE, fileURLToPath(new URL("../../examples/quickstart/programs/call.ts", import.meta.url))];
 
@@ -23,8 +21,8 @@ export async function serveDownloads<H extends string>(world: World<H>, host: H,
   await world.start(host, ...wrapper, ...TRANSFER, "serve", PORT).waitFor(/listening/);
 }
 
-export async function serveCalls(world: World): Promise<void> {
-  await world.start("server", ...CALL, "echo", PORT).waitFor(/listening/);
+export async function serveCalls<H extends string>(world: World<H>, host: H): Promise<void> {
+  await world.start(host, ...CALL, "echo", PORT).waitFor(/listening/);
 }
 
 /** Throws if a connection fails. */
@@ -39,34 +37,15 @@ export function download<H extends string>(
   return reportOf(world, host, [...wrapper, ...TRANSFER, "bulk", server, PORT, String(seconds), String(streams)]);
 }
 
-/** Sends from the client to the server. Returns the bytes that arrived there. Throws if the connection fails. */
-export async function upload(world: World, server: string, seconds: number): Promise<Download> {
-  const receiver = world.start("server", ...TRANSFER, "receive", "0.0.0.0", UPLOAD_PORT, String(seconds));
-  try {
-    await receiver.waitFor(/listening/);
-    await reportOf(world, "client", [...TRANSFER, "send", server, UPLOAD_PORT, String(seconds)]);
-  } finally {
-    receiver.process.stdin?.end();
-    await receiver.ended;
-  }
-  return JSON.parse(receiver.output().replace("listening\n", ""));
-}
-
-/** Returns the median time that the client needs to fetch this many bytes on an open connection. */
-export async function requestMs(world: World, server: string, seconds: number, bytes: number): Promise<number> {
-  return median(await reportOf(world, "client", [...TRANSFER, "ask", server, PORT, String(seconds), String(bytes)]));
-}
-
-/** @param afterS the start delay. The program itself waits, because a busy machine may need a second to launch it. */
-export function call(
-  world: World,
+export function call<H extends string>(
+  world: World<H>,
+  host: H,
   server: string,
   seconds: number,
   calls = 1,
-  afterS = 0,
   packetBytes = 172,
 ): Promise<Call> {
-  return reportOf(world, "client", [...CALL, server, PORT, ...[seconds, calls, afterS, packetBytes].map(String)]);
+  return reportOf(world, host, [...CALL, server, PORT, ...[seconds, calls, 0, packetBytes].map(String)]);
 }
 
 /** Runs a program that prints one JSON value. Throws if it fails. */

@@ -5,7 +5,6 @@ import type { Setup } from "../../test/system/networks/model/layout.ts";
 import { placesOf, type Sites, wireUp } from "../../test/system/networks/sites.ts";
 import type { Open } from "../dataplane/testbeds.ts";
 import { figure, limited, verdictSuffix } from "../support/report.ts";
-import type { Flags } from "./flags.ts";
 import { captionedTable, type PartResult, Runs } from "./runs.ts";
 
 /**
@@ -44,40 +43,36 @@ const BRANCHES = [
 const SETTLE_S = 60;
 const MONTH_S = 30 * 24 * 3600;
 
-/** Forms the clusters. Returns the function that measures them. */
-export async function startIdleSites(open: Open, flags: Flags): Promise<() => Promise<PartResult>> {
-  process.env.ARCTIC_TEST_BUILT = "1";
+export async function measureIdle(open: Open, runCount: number, seconds: number): Promise<PartResult> {
   const branches = await Promise.all(
     BRANCHES.map(async (branch) => ({ ...branch, sites: await startSites(open, branch.agentSettings) })),
   );
-  return async () => {
-    const runs = new Runs({ mb: "MB a month" });
-    for (const { sites, isPinged } of branches)
-      if (isPinged) sites.start("pc-a", "ping", "-nq", "-i", String(PING_EVERY_S), BRANCH_PC);
-    await sleep(Math.min(SETTLE_S, flags.idleSeconds) * 1000);
-    await Promise.all(
-      branches.map(async ({ name, sites }) => {
-        for (let run = 1; run <= flags.runs; run += 1)
-          await runs.add(name, async () => {
-            const mb = await monthlyMb(sites, flags.idleSeconds);
-            // Low traffic counts only if the branch is still reachable. Ping last, because a ping ends the idle
-            // period.
-            if (run === flags.runs) await pingBranch(sites, 5);
-            return { mb };
-          });
-      }),
-    );
-    const targets = branches.map(({ name, maxMb }) =>
-      limited(`monthly traffic of ${name}`, "MB", runs.median(name, "mb"), maxMb),
-    );
-    const body = targets.map((one, at) => [
-      branches[at]?.title ?? "",
-      figure(one.value),
-      `goal ${figure(one.rival_value)}${verdictSuffix(one)}`,
-    ]);
-    const head = ["an idle site with one peer", "MB a month", "target"];
-    return { targets, tables: captionedTable("The traffic on the uplink, scaled to 30 days.", head, body) };
-  };
+  const runs = new Runs({ mb: "MB a month" });
+  for (const { sites, isPinged } of branches)
+    if (isPinged) sites.start("pc-a", "ping", "-nq", "-i", String(PING_EVERY_S), BRANCH_PC);
+  await sleep(Math.min(SETTLE_S, seconds) * 1000);
+  await Promise.all(
+    branches.map(async ({ name, sites }) => {
+      for (let run = 1; run <= runCount; run += 1)
+        await runs.add(name, async () => {
+          const mb = await monthlyMb(sites, seconds);
+          // Low traffic counts only if the branch is still reachable. Ping last, because a ping ends the idle
+          // period.
+          if (run === runCount) await pingBranch(sites, 5);
+          return { mb };
+        });
+    }),
+  );
+  const targets = branches.map(({ name, maxMb }) =>
+    limited(`monthly traffic of ${name}`, "MB", runs.median(name, "mb"), maxMb),
+  );
+  const body = targets.map((one, at) => [
+    branches[at]?.title ?? "",
+    figure(one.value),
+    `goal ${figure(one.rival_value)}${verdictSuffix(one)}`,
+  ]);
+  const head = ["an idle site with one peer", "MB a month", "target"];
+  return { targets, tables: captionedTable("The traffic on the uplink, scaled to 30 days.", head, body) };
 }
 
 async function startSites(open: Open, agentSettings: readonly string[]): Promise<Sites> {

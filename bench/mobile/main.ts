@@ -1,36 +1,29 @@
-import { refuse } from "@arctic/testkit/base/flags.ts";
+/** Narrow and metered uplinks: the harm of loss repair, and the traffic of an idle site. */
+import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
-import { report, tableOf } from "../support/report.ts";
-import { readFlags } from "./flags.ts";
-import { startIdleSites } from "./idle.ts";
-import { measureLatency } from "./latency.ts";
+import { report, summaryOf } from "../support/report.ts";
+import { measureIdle } from "./idle.ts";
 import { measureRepair } from "./repair.ts";
-import { measureRequests } from "./requests.ts";
 import type { PartResult } from "./runs.ts";
 
-/**
- * Mobile, policed and metered uplinks: latency under load, the harm and cost of loss repair, and the traffic of an
- * idle site.
- */
-
-const flags = readFlags();
-const ACTIVE_PARTS = { latency: measureLatency, repair: measureRepair, requests: measureRequests };
-
-const results = await withTestbeds(async (open) => {
-  // Idle sites need almost no CPU once they have started, so they run concurrently with the other parts.
-  const measureIdle = flags.parts.includes("idle") ? await startIdleSites(open, flags) : undefined;
-  const idle = measureIdle?.();
-  const finished: PartResult[] = [];
-  for (const part of flags.parts) if (part !== "idle") finished.push(await ACTIVE_PARTS[part](open, flags));
-  if (idle !== undefined) finished.push(await idle);
-  return finished;
+const { values } = parseFlags({
+  options: {
+    part: { type: "string", multiple: true },
+    runs: { type: "string", default: "3" },
+    /** The duration of each run of the part `repair`, and of the part `idle`. */
+    seconds: { type: "string", default: "20" },
+    "idle-seconds": { type: "string", default: "150" },
+    json: { type: "boolean" },
+  },
 });
+const parts = choiceFlag("part", values.part, ["repair", "idle"]);
+const runs = numberFlag("runs", values.runs, 1);
+const seconds = numberFlag("seconds", values.seconds, 3);
+const idleSeconds = numberFlag("idle-seconds", values["idle-seconds"], 1);
+
+process.env.ARCTIC_TEST_BUILT = "1";
+const results: PartResult[] = [];
+if (parts.includes("repair")) results.push(await measureRepair(runs, seconds));
+if (parts.includes("idle")) results.push(await withTestbeds((open) => measureIdle(open, runs, idleSeconds)));
 const targets = results.flatMap((result) => result.targets);
-const sections = results.flatMap(({ tables }) => tables);
-if (targets.length > 0)
-  sections.push(
-    `Arctic meets ${targets.filter(({ ok }) => ok).length} of ${targets.length} targets.`,
-    tableOf(targets),
-  );
-if (sections.length === 0) refuse("These flags leave nothing to measure.");
-report(targets, sections.join("\n\n"));
+report(targets, [...results.flatMap(({ tables }) => tables), ...summaryOf(targets)].join("\n\n"));

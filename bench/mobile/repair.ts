@@ -1,14 +1,12 @@
+import type { Line } from "@arctic/testkit/hosts/emulated-line.ts";
+import { allOrThrow, inParallel, type NewSites } from "@arctic/testkit/sites/jobs.ts";
+import { addressOf, type Sites } from "@arctic/testkit/sites/sites.ts";
 import { qualityOf } from "../../examples/quickstart/lines/call.ts";
-import { BUILT, type Open } from "../dataplane/testbeds.ts";
-import { call } from "../dataplane/traffic.ts";
-import type { OfficeTestbed } from "../office/testbeds.ts";
+import { call, serveCalls } from "../dataplane/traffic.ts";
+import { CLIENT, SERVER } from "../scorecard/servers.ts";
+import { Testbed } from "../scorecard/testbed.ts";
 import { limited, type Row, verdictSuffix } from "../support/report.ts";
-import { sideBySide } from "../support/side-by-side.ts";
-import { SERVERS, wanTestbed } from "../wan/testbed.ts";
-import type { Flags } from "./flags.ts";
-import type { NamedLine } from "./lines.ts";
 import { captionedTable, type PartResult, Runs } from "./runs.ts";
-import { allEnded, openTestbed } from "./testbeds.ts";
 
 /** The loss of calls and of a video through Arctic, with loss repair on and off. */
 
@@ -16,7 +14,6 @@ const TITLES = {
   calls: "calls lost, %",
   video: "video lost, %",
   callMs: "calls, ms",
-  uplinkMb: "uplink traffic, MB",
 } as const;
 type Figure = keyof typeof TITLES;
 
@@ -26,36 +23,42 @@ type Flow = (typeof FLOWS)[number];
 const SETTINGS = ["on", "off"] as const;
 type Setting = (typeof SETTINGS)[number];
 
-const DEFAULT_SECONDS = 20;
+interface NamedLine extends Line {
+  readonly name: string;
+}
+
+/** The flows fit into this uplink, but not together with their duplicates. */
+const NARROW: Line = { roundTripMs: 60, lossPercent: 1, downMbit: 0.65, upMbit: 0.65, queueMs: 100 };
+const WIDE: Line = { ...NARROW, downMbit: 5, upMbit: 5 };
+const LINES: readonly NamedLine[] = [
+  { ...NARROW, name: "policed", bottleneck: { kind: "policer" } },
+  { ...NARROW, name: "queued" },
+  { ...WIDE, name: "bursty", lossPercent: 2, fadeMs: 50 },
+  { ...WIDE, name: "random", lossPercent: 3 },
+];
+
 const CALLS = 2;
 /** The video sends 20 packets per second, which are too large for duplication. */
 const VIDEO = { calls: 0.4, packetBytes: 1_200 };
-/**
- * Small packets are expensive in CPU time. With more pairs of gateways, the machine itself would add queueing delay,
- * which stops loss repair.
- */
-const PAIRS_AT_ONCE = 4;
 const MAX_ADDED_LOSS_POINTS = 1;
 
-export async function measureRepair(open: Open, flags: Flags): Promise<PartResult> {
-  const { repairLines, seconds = DEFAULT_SECONDS } = flags;
+/** Measures one uplink at a time. A busy machine would add queueing delay, which stops loss repair. */
+export async function measureRepair(runCount: number, seconds: number): Promise<PartResult> {
   const runs = new Runs(TITLES);
-  const measureLine = async (line: NamedLine, setting: Setting): Promise<void> => {
-    const testbed = await openTestbed(open, wanTestbed(line, BUILT, ["--loss-repair", setting]));
-    // The gateways first have to measure the loss.
-    await measureTrial(testbed, seconds / 2);
-    for (let run = 0; run < flags.runs; run += 1)
-      await runs.add(trialName(line, setting), () => measureTrial(testbed, seconds));
-    await testbed.destroy();
-  };
-  const jobs = repairLines.flatMap((line) =>
-    SETTINGS.map((setting) => ({ mbit: flags.budgetMbit / PAIRS_AT_ONCE, run: () => measureLine(line, setting) })),
-  );
-  await sideBySide(jobs, flags.budgetMbit);
+  await inParallel(LINES, 1, async (line, newSites) => {
+    const pairs = await allOrThrow(SETTINGS.map((setting) => openSites(newSites, line, setting)));
+    await allOrThrow(
+      pairs.map(async ({ sites, name }) => {
+        // The gateways first have to measure the loss.
+        await measureTrial(sites, seconds / 2);
+        for (let run = 0; run < runCount; run += 1) await runs.add(name, () => measureTrial(sites, seconds));
+      }),
+    );
+  });
   return {
-    targets: repairLines.flatMap((line) => FLOWS.map((flow) => targetOf(runs, line, flow))),
+    targets: LINES.flatMap((line) => FLOWS.map((flow) => targetOf(runs, line, flow))),
     tables: [
-      ...comparisonTable(runs, repairLines),
+      ...comparisonTable(runs, LINES),
       ...runs.table("Two calls and a video, with loss repair on and off. Loss counts both directions together."),
     ],
   };
@@ -63,19 +66,26 @@ export async function measureRepair(open: Open, flags: Flags): Promise<PartResul
 
 const trialName = ({ name }: NamedLine, setting: Setting): string => `${name}, repair ${setting}`;
 
-async function measureTrial({ world, crossed }: OfficeTestbed, seconds: number): Promise<Record<Figure, number>> {
-  const before = crossed();
-  const [calls, video] = await allEnded([
-    call(world, SERVERS.arctic, seconds, CALLS).then(qualityOf),
-    call(world, SERVERS.arctic, seconds, VIDEO.calls, 0, VIDEO.packetBytes).then(qualityOf),
-  ]);
-  const after = crossed();
-  return {
-    calls: calls.lostPercent,
-    video: video.lostPercent,
-    callMs: calls.medianMs,
-    uplinkMb: (after.down - before.down + after.up - before.up) / 1e6,
-  };
+async function openSites(
+  newSites: NewSites,
+  line: NamedLine,
+  setting: Setting,
+): Promise<{ sites: Sites; name: string }> {
+  const name = trialName(line, setting);
+  const { sites } = await Testbed.open(
+    newSites,
+    { line },
+    { name, kind: "arctic", settings: { ARCTIC_LOSS_REPAIR: setting } },
+  );
+  await serveCalls(sites, SERVER);
+  return { sites, name };
+}
+
+async function measureTrial(sites: Sites, seconds: number): Promise<Record<Figure, number>> {
+  const flow = (calls: number, packetBytes?: number) =>
+    call(sites, CLIENT, addressOf(SERVER), seconds, calls, packetBytes).then(qualityOf);
+  const [calls, video] = await Promise.all([flow(CALLS), flow(VIDEO.calls, VIDEO.packetBytes)]);
+  return { calls: calls.lostPercent, video: video.lostPercent, callMs: calls.medianMs };
 }
 
 function targetOf(runs: Runs<Figure>, line: NamedLine, flow: Flow): Row {

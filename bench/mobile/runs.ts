@@ -61,8 +61,3 @@ export class Runs<Figure extends string> {
 export function captionedTable(caption: string, head: readonly string[], body: readonly string[][]): string[] {
   return body.length === 0 ? [] : [caption, markdownTable(head, body)];
 }
-
-/** Returns the quantile `share` of the values without interpolation, or NaN if there are no values. */
-export function quantile(values: readonly number[], share: number): number {
-  return values.toSorted((a, b) => a - b)[Math.floor(values.length * share)] ?? Number.NaN;
-}

@@ -92,9 +92,16 @@ export const JOBS = {
     isLong: true,
     prepare: async (testbed) => {
       await startDatabase(testbed.sites, SERVER);
-      const query = await testbed.sites.file("query.sql", "select repeat('x', 300);\n\\sleep 100 ms\n");
-      const pgbench = `pgbench -h ${ADDRESS} -U app -n -c 10 -j 10 -T 6 --report-per-command -f ${query} postgres`;
-      return async (signal) => ({ sql: numberIn(await testbed.run(pgbench, signal), /([\d.]+)\s+(?:\d+\s+)?select/) });
+      const script = (bytes: number) =>
+        testbed.sites.file(`${bytes}.sql`, `select repeat('x', ${bytes});\n\\sleep 100 ms\n`);
+      const scripts = `-f ${await script(300)}@19 -f ${await script(20_000)}@1`;
+      const pgbench = `pgbench -h ${ADDRESS} -U app -n -c 10 -j 10 -T 6 --report-per-command ${scripts} postgres`;
+      return async (signal) => {
+        const output = await testbed.run(pgbench, signal);
+        const meanOf = (bytes: number) =>
+          numberIn(output, new RegExp(`([\\d.]+) +(?:\\d+ +)?select repeat.'x', ${bytes}`));
+        return { sql: meanOf(300), "sql, 20 kB": meanOf(20_000) };
+      };
     },
   },
   stream: {
@@ -105,7 +112,7 @@ export const JOBS = {
       const before = await testbed.neighbourBytes();
       const stream = await msPerMegabyte(testbed, STREAM_SECONDS, signal);
       const neighbourMbit = (((await testbed.neighbourBytes()) - before) * 8) / STREAM_SECONDS / 1e6;
-      return { stream, [SIDE_FIGURES.neighbour]: neighbourMbit };
+      return neighbourMbit > 0 ? { stream, [SIDE_FIGURES.neighbour]: neighbourMbit } : { stream };
     },
   },
 } as const satisfies Record<string, Job>;

@@ -28,8 +28,8 @@ const { values } = parseFlags({
     runs: { type: "string", default: "3" },
     seconds: { type: "string", default: "10" },
     "give-up": { type: "string", default: "2" },
-    /** Paths are measured at the same time as long as their rates add up to at most this value, in Mbit/s. */
-    "side-by-side": { type: "string", default: "30" },
+    /** The number of paths that are measured at the same time. More than two overload two cores. */
+    "side-by-side": { type: "string", default: "2" },
     json: { type: "boolean" },
   },
 });
@@ -41,7 +41,7 @@ const plan: Plan = {
   seconds: numberFlag("seconds", values.seconds, 0),
   giveUpFactor: numberFlag("give-up", values["give-up"], 1.2),
 };
-const rounds = roundsOf(choosePaths(), numberFlag("side-by-side", values["side-by-side"], 0));
+const rounds = roundsOf(choosePaths(), numberFlag("side-by-side", values["side-by-side"], 1));
 
 process.env.ARCTIC_TEST_BUILT = "1";
 const results: (Sample[] | undefined)[] = [];
@@ -57,17 +57,12 @@ report(targets, text);
 if (results.includes(undefined)) process.exitCode = 1;
 
 /** Groups the paths into rounds of heats that the machine can run at once. */
-function roundsOf(paths: readonly Path[], budgetMbit: number): Heat[][] {
-  const grouped: Heat[][] = [];
-  let freeMbit = 0;
-  for (const path of paths) {
-    const { downMbit } = path.line;
-    if (downMbit > MOST_SHARED_MBIT) grouped.push(...contenders.map((one) => [{ path, contenders: [one] }]));
-    else if (downMbit > freeMbit) grouped.push([{ path, contenders }]);
-    else grouped.at(-1)?.push({ path, contenders });
-    freeMbit = (downMbit > freeMbit ? budgetMbit : freeMbit) - downMbit;
-  }
-  return grouped;
+function roundsOf(paths: readonly Path[], atOnce: number): Heat[][] {
+  const isFast = (path: Path): boolean => path.line.downMbit > MOST_SHARED_MBIT;
+  const heats = paths.filter((path) => !isFast(path)).map((path) => ({ path, contenders }));
+  const shared = Map.groupBy(heats, (_, at) => Math.floor(at / atOnce)).values();
+  const alone = paths.filter(isFast).flatMap((path) => contenders.map((one) => [{ path, contenders: [one] }]));
+  return [...shared, ...alone];
 }
 
 function choosePaths(): Path[] {

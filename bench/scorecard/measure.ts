@@ -39,7 +39,7 @@ const STAGGER_MS = 120;
 const ALTERNATE_EVERY_MS = 7000;
 const LONGEST_RUN_MS = 90_000;
 /** The download that makes the path known. */
-const WARM_UP_SECONDS = 6;
+const WARM_UP = { leastSeconds: 5, roundTrips: 20 } as const;
 const NEIGHBOUR_LEAD_MS = 5000;
 
 interface Entrant {
@@ -87,9 +87,8 @@ async function runJobs(path: Path, entrants: readonly Entrant[], plan: Plan): Pr
 
 /** The neighbour comes last, so that the links have seen the path without its queue. */
 async function warmUp({ testbed, path }: Entrant): Promise<void> {
-  await testbed.run(
-    `curl --silent --max-time ${WARM_UP_SECONDS} --output /dev/null ${testbed.webServer}/endless || true`,
-  );
+  const seconds = Math.max(WARM_UP.leastSeconds, (WARM_UP.roundTrips * path.line.roundTripMs) / 1000);
+  await testbed.run(`curl --silent --max-time ${seconds} --output /dev/null ${testbed.webServer}/endless || true`);
   if (!path.hasNeighbour) return;
   await testbed.startNeighbour();
   await sleep(NEIGHBOUR_LEAD_MS);

@@ -31,7 +31,7 @@ export const DEFAULT_PATHS: Readonly<Record<string, readonly [text: string, jobs
   "changing-route": ["rtt=30,rate=10,queue=100,then-rtt=150", ALL_JOBS],
   "deep-queue": ["rtt=12,rate=10,queue=120,neighbour", [...ALL_JOBS, "stream"]],
   "shallow-queue": ["rtt=40,rate=10,queue=15,neighbour", [...ALL_JOBS, "stream"]],
-  "changing-rate": ["rtt=40,rate=20,queue=60,then-rate=4", FEW_JOBS],
+  "changing-rate": ["rtt=40,rate=20,queue=40,then-rate=2", FEW_JOBS],
   policer: ["rtt=30,rate=10,queue=50,policer", FEW_JOBS],
   "very-lossy": ["rtt=180,rate=60,queue=80,loss=2", ["files", "page", "sql"]],
   satellite: ["rtt=600,rate=50,queue=300,loss=0.5", ["files", "download"]],

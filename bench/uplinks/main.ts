@@ -30,7 +30,7 @@ const budgetMbit = numberFlag("side-by-side", values["side-by-side"], 0);
 const rows = await withTestbeds((open) => {
   const measure = async ({ lines, setting, measure }: Trial): Promise<Row[]> => {
     const site = await open(startTwoUplinks(lines, setting, BUILT));
-    await Promise.all([serveDownloads(site.pair.world, "server"), serveCalls(site.pair.world)]);
+    await Promise.all([serveDownloads(site.pair.world, "server"), serveCalls(site.pair.world, "server")]);
     return measure(site, sizes).finally(site.destroy);
   };
   const jobs = parts.map((name) => {

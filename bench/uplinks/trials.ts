@@ -109,7 +109,7 @@ function dies(cut: Cut, name: string): Trial {
       await sleep(SETTLE_MS);
       const [arctic, heard] = await Promise.all([
         pauseMs(download(world, "client", SERVER, seconds)),
-        call(world, SERVER, seconds),
+        call(world, "client", SERVER, seconds),
       ]);
       first.change({});
       await Promise.all([prepareRivals(world), sleep(SETTLE_MS)]);
@@ -132,7 +132,7 @@ async function leavesLossyLine({ pair, lines: [first] }: TwoUplinks, { seconds }
     first.change({ lossPercent: 10 });
     return Date.now();
   });
-  const [{ packets }, turnedAt] = await Promise.all([call(pair.world, SERVER, seconds), turned]);
+  const [{ packets }, turnedAt] = await Promise.all([call(pair.world, "client", SERVER, seconds), turned]);
   const { medianMs } = qualityOf({ packets: packets.filter(({ sent_at }) => sent_at < turnedAt) });
   if (!(medianMs < MOBILE.roundTripMs))
     throw new Error(`the call did not use the fast uplink: its round trip was ${medianMs} ms`);
