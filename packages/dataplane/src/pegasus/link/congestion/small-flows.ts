@@ -45,7 +45,8 @@ export class SmallFlowsControl {
     if (!path.isRecovering) this.#windowBytes = path.windowBytes;
     const windowBytes = Math.max(this.#windowBytes, path.windowBytes);
     if (bytesPerMs === 0) return windowBytes;
-    return Math.min(windowBytes, Math.max(WINDOW.leastBytes, WINDOW.productShare * bytesPerMs * path.leastRoundTripMs));
+    const shareBytes = Math.floor(WINDOW.productShare * bytesPerMs * path.leastRoundTripMs);
+    return Math.min(windowBytes, Math.max(WINDOW.leastBytes, shareBytes));
   }
 
   /**

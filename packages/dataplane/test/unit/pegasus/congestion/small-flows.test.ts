@@ -26,7 +26,7 @@ test("a recovery does not shrink the window of the small flows, but a window tha
   expect([windowOf(90_000, false), windowOf(6000, true), windowOf(50_000, false)]).toEqual([90_000, 90_000, 50_000]);
 });
 
-test("the small flows leave half of a known path to their duplicates", () => {
+test("the small flows leave half of a known path to their duplicates, in whole bytes", () => {
   const path = { leastRoundTripMs: 80, windowBytes: 2_000_000, isRecovering: false };
-  expect(new SmallFlowsControl().windowBytes(path, 2500)).toBe(100_000);
+  expect(new SmallFlowsControl().windowBytes(path, 2500.01)).toBe(100_000);
 });
