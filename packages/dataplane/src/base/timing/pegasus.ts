@@ -66,8 +66,6 @@ export const PACING_TIMING = {
   restMs: 1000,
   /** The time that the measurement of a pace takes, beyond a round trip. */
   verdictMs: 100,
-  /** The shortest time between two restarts because of a stale estimate. */
-  restartEveryMs: 1000,
   /** On a shorter path, a retransmission arrives about as soon as a replay of the transfer. */
   replayFromMs: 50,
 };

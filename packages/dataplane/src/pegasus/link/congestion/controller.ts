@@ -28,7 +28,7 @@ export interface Decision {
   /**
    * What the kernel must do, with its present congestion window:
    * - `resume`: restart BBR, because a transfer begins after a rest.
-   * - `restart`: restart BBR.
+   * - `restart`: return to BBR after a takeover.
    * - `slow-start`: leave BBR, and enlarge the congestion window as far as the link uses it.
    */
   readonly action: "resume" | "restart" | "slow-start" | undefined;
@@ -75,7 +75,7 @@ export class CongestionController {
       const bytesPerMs = Math.min(ofWindow, this.#pacing.limit(path, undefined) ?? ofWindow);
       return { action: isSlowStarting ? undefined : "slow-start", bytesPerMs, windowBytes };
     }
-    if (resumes || model === undefined || this.#pacing.isStale(path, model))
+    if (resumes || model === undefined)
       return { action: resumes ? "resume" : "restart", bytesPerMs: this.#pacing.limit(path, undefined), windowBytes };
     return { action: undefined, bytesPerMs: this.#pacing.limit(path, model), windowBytes };
   }

@@ -20,9 +20,6 @@ const GAIN = { draining: 0.95, searching: 2 } as const;
 const EXCESS = { usual: 0.1, shallow: 0.01 } as const;
 /** BBR's gain exceeds this value only in its startup phase. */
 const STARTUP_GAIN = 2;
-/** BBR's estimate is stale below this share of its best estimate. */
-const STALE_SHARE = 0.4;
-const STALE_RESTART_ROUND_TRIPS = 10;
 /** Smaller amounts are acknowledgements of the other direction's transfers. */
 const TRANSFER_BYTES = 1024;
 /** BBR's window while it measures the round trip. That is less than a new connection has, however slow the path is. */
@@ -34,8 +31,6 @@ export class Pacing {
   #transferredAtMs = Number.NEGATIVE_INFINITY;
   /** Since when the link has had data to send, and the path has not been full. */
   #probingFromMs = 0;
-  #bestBytesPerMs = 0;
-  #restartedAtMs = Number.NEGATIVE_INFINITY;
 
   /** Call it before a write. Returns true if the link has rested, and BBR should restart now. */
   resumes({ sample, rate, nowMs }: PathEstimate, writeBytes: number): boolean {
@@ -48,22 +43,6 @@ export class Pacing {
     const isMeasuring = windowBytes <= MEASURING_SEGMENTS * segmentBytes;
     const hasWindow = !isMeasuring && 2 * windowBytes >= rate.bytesPerMs * leastRoundTripMs;
     return hasRested && hasWindow && rate.bytesPerMs > 0 && leastRoundTripMs >= SHORTEST_PATH_MS;
-  }
-
-  /**
-   * Returns true if BBR should restart, because its estimate is stale. After burst loss or an outage, BBR raises its
-   * estimate by only a quarter in eight round trips. Its startup phase doubles the estimate in each round trip.
-   */
-  isStale({ sample, roundTrip, nowMs }: PathEstimate, model: BbrModel): boolean {
-    if (sample.unsentBytes === 0) return false;
-    this.#bestBytesPerMs = Math.max(this.#bestBytesPerMs, model.bytesPerMs);
-    const isLow = !isStarting(model) && model.bytesPerMs < STALE_SHARE * this.#bestBytesPerMs;
-    const pauseMs = Math.max(PACING_TIMING.restartEveryMs, STALE_RESTART_ROUND_TRIPS * roundTrip.currentMs);
-    if (!isLow || roundTrip.isQueued || nowMs - this.#restartedAtMs < pauseMs) return false;
-    this.#restartedAtMs = nowMs;
-    // Halve the best rate, so that the restarts end after a few attempts if the path has really become slower.
-    this.#bestBytesPerMs /= 2;
-    return true;
   }
 
   /**

@@ -39,31 +39,6 @@ describe("a link resumes", () => {
   });
 });
 
-describe("after BBR's estimate has fallen from 1,000 bytes per millisecond", () => {
-  /** Returns the times of the restarts within a minute. */
-  function restartsAt({ bytesPerMs = 100, roundTripMs = 105, gain = 1 }) {
-    const pacing = new Pacing();
-    const backlog = { unsentBytes: 50_000, isIdle: false };
-    pacing.isStale(estimateOf(backlog), { bytesPerMs: 1000, gain: 1 });
-    const times = Array.from({ length: 600 }, (_, at) => 100 * (at + 1));
-    return times.filter((nowMs) =>
-      pacing.isStale(estimateOf({ ...backlog, roundTripMs }, nowMs), { bytesPerMs, gain }),
-    );
-  }
-
-  test("BBR restarts at once on an empty path, and only a few times if the estimate is right", () => {
-    expect(restartsAt({})).toEqual([100, 1200]);
-  });
-
-  test.each([
-    { situation: "the rate has only halved", bytesPerMs: 500 },
-    { situation: "the path has a queue", roundTripMs: 200 },
-    { situation: "BBR is starting already", gain: 2.89 },
-  ])("BBR goes on if $situation", (state) => {
-    expect(restartsAt(state)).toEqual([]);
-  });
-});
-
 test.each([
   ["BBR", 20, { bytesPerMs: 1250, gain: 1.25 }],
   ["BBRv3", 52, { bytesPerMs: 1250, gain: 1.25 }],
