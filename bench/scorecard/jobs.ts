@@ -1,4 +1,5 @@
 /** The scorecard's jobs. Each runs one of Debian's programs on the client, against its server at the other site. */
+import type { Line } from "@arctic/testkit/hosts/emulated-line.ts";
 import { startDatabase, startSshServer } from "@arctic/testkit/sites/servers.ts";
 import { addressOf } from "@arctic/testkit/sites/sites.ts";
 import { median } from "../support/report.ts";
@@ -22,22 +23,28 @@ interface Job {
   prepare(testbed: Testbed): Promise<Run>;
 }
 
-export const FILE_BYTES = { files: 1_000_000, download: 5_000_000 } as const;
+/** A download has 5 MB, or on a slower path the data of four seconds. */
+export function fileBytesOf(job: "files" | "download", { downMbit }: Line): number {
+  return job === "files" ? 1_000_000 : Math.min(5_000_000, Math.round(500_000 * downMbit));
+}
+
 export const PAGE = { objects: 30, objectBytes: 60_000, connections: 6 } as const;
 /** The neighbour's rate in Mbit/s, and a call's loss in percent. */
 export const SIDE_FIGURES = { neighbour: "neighbour", callLoss: "call, loss" } as const;
 const CALL_SECONDS = 8;
 const STREAM_SECONDS = 25;
+/** Longer than the period of BBR's pause. */
+const SQL_SECONDS = 11;
 
 const ADDRESS = addressOf(SERVER);
-const CURL = "curl --silent --show-error --fail";
+const CURL = "curl --no-progress-meter --fail";
 
 export const JOBS = {
   files: {
     pauseS: 2,
     isHttp: true,
     prepare: async (testbed) => {
-      await writeFiles(testbed.sites, "files", 1, FILE_BYTES.files);
+      await writeFiles(testbed.sites, "files", 1, fileBytesOf("files", testbed.path.line));
       return async (signal) => ({ files: await fetchFile(testbed, "files/1", signal) });
     },
   },
@@ -45,7 +52,7 @@ export const JOBS = {
     pauseS: 1,
     isHttp: true,
     prepare: async (testbed) => {
-      await writeFiles(testbed.sites, "download", 1, FILE_BYTES.download);
+      await writeFiles(testbed.sites, "download", 1, fileBytesOf("download", testbed.path.line));
       return async (signal) => ({ download: await fetchFile(testbed, "download/1", signal) });
     },
   },
@@ -92,16 +99,9 @@ export const JOBS = {
     isLong: true,
     prepare: async (testbed) => {
       await startDatabase(testbed.sites, SERVER);
-      const script = (bytes: number) =>
-        testbed.sites.file(`${bytes}.sql`, `select repeat('x', ${bytes});\n\\sleep 100 ms\n`);
+      const script = (bytes: number) => testbed.sites.file(`${bytes}.sql`, `select repeat('x', ${bytes});\n`);
       const scripts = `-f ${await script(300)}@19 -f ${await script(20_000)}@1`;
-      const pgbench = `pgbench -h ${ADDRESS} -U app -n -c 10 -j 10 -T 6 --report-per-command ${scripts} postgres`;
-      return async (signal) => {
-        const output = await testbed.run(pgbench, signal);
-        const meanOf = (bytes: number) =>
-          numberIn(output, new RegExp(`([\\d.]+) +(?:\\d+ +)?select repeat.'x', ${bytes}`));
-        return { sql: meanOf(300), "sql, 20 kB": meanOf(20_000) };
-      };
+      return (signal) => queryDatabase(testbed, scripts, signal);
     },
   },
   stream: {
@@ -153,6 +153,22 @@ async function callDuringDownload(testbed: Testbed, signal: AbortSignal): Promis
     call: median(answers),
     "call's download": download,
     [SIDE_FIGURES.callLoss]: 100 * (1 - answers.length / packets),
+  };
+}
+
+/** Twenty clients send 80 queries a second. Each line of pgbench's log has a query's time, script and lag, in µs. */
+async function queryDatabase(testbed: Testbed, scripts: string, signal: AbortSignal): Promise<Figures> {
+  const load = `-c 20 -j 20 --rate 80 -T ${SQL_SECONDS}`;
+  const pgbench = `pgbench -h ${ADDRESS} -U app -n ${load} --log ${scripts} postgres >/dev/null`;
+  const log = await testbed.run(`cd "$(mktemp -dp ${testbed.sites.folder})" && ${pgbench} && cat pgbench_log*`, signal);
+  const queries = [...log.matchAll(/^\d+ \d+ (\d+) (\d) \d+ \d+ (\d+)$/gm)];
+  const timesOf = (wanted: string) =>
+    queries.flatMap(([, time, script, lag]) => (script === wanted ? (Number(time) - Number(lag)) / 1000 : []));
+  const small = timesOf("0").sort((a, b) => a - b);
+  return {
+    sql: median(small),
+    "sql, p99": small[Math.floor(0.99 * small.length)] ?? Number.NaN,
+    "sql, 20 kB": median(timesOf("1")),
   };
 }
 

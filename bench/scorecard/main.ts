@@ -26,7 +26,7 @@ const { values } = parseFlags({
     /** A built checkout, which runs as a further release. */
     against: { type: "string", multiple: true, default: [] },
     runs: { type: "string", default: "3" },
-    seconds: { type: "string", default: "10" },
+    seconds: { type: "string", default: "8" },
     "give-up": { type: "string", default: "2" },
     /** The number of paths that are measured at the same time. More than two overload two cores. */
     "side-by-side": { type: "string", default: "2" },

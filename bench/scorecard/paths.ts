@@ -22,17 +22,18 @@ const FEW_JOBS: readonly JobName[] = ["files", "download", "page", "call"];
 const ALL_JOBS: readonly JobName[] = [...FEW_JOBS, "scp", "smb", "git", "sql"];
 
 export const DEFAULT_PATHS: Readonly<Record<string, readonly [text: string, jobs: readonly JobName[]]>> = {
-  clean: ["rtt=20,rate=10,queue=50", ALL_JOBS],
-  lossy: ["rtt=150,rate=10,queue=100,loss=0.5", ALL_JOBS],
-  "burst-loss": ["rtt=60,rate=10,queue=100,loss=2,burst=50", ALL_JOBS],
-  jitter: ["rtt=40,rate=10,queue=100,jitter=30,reorder=1", ALL_JOBS],
-  asymmetric: ["rtt=30,rate=10,up=2,queue=200", ALL_JOBS],
-  mobile: ["rtt=50,rate=10,queue=400,varying=1", ALL_JOBS],
-  "changing-route": ["rtt=30,rate=10,queue=100,then-rtt=150", ALL_JOBS],
+  clean: ["rtt=20,rate=6,queue=50", ALL_JOBS],
+  lossy: ["rtt=150,rate=6,queue=100,loss=0.5", ALL_JOBS],
+  "burst-loss": ["rtt=60,rate=6,queue=100,loss=2,burst=50", ALL_JOBS],
+  jitter: ["rtt=40,rate=6,queue=100,jitter=30,reorder=1", ALL_JOBS],
+  asymmetric: ["rtt=30,rate=6,up=1.5,queue=200", ALL_JOBS],
+  mobile: ["rtt=50,rate=6,queue=400,varying=1", ALL_JOBS],
+  "changing-route": ["rtt=30,rate=6,queue=100,then-rtt=150", ALL_JOBS],
   "deep-queue": ["rtt=12,rate=10,queue=120,neighbour", [...ALL_JOBS, "stream"]],
-  "shallow-queue": ["rtt=40,rate=10,queue=15,neighbour", [...ALL_JOBS, "stream"]],
-  "changing-rate": ["rtt=40,rate=20,queue=40,then-rate=2", FEW_JOBS],
-  policer: ["rtt=30,rate=10,queue=50,policer", FEW_JOBS],
+  "shallow-queue": ["rtt=40,rate=6,queue=15,neighbour", [...ALL_JOBS, "stream"]],
+  "changing-rate": ["rtt=40,rate=12,queue=40,then-rate=2", FEW_JOBS],
+  "short-queue": ["rtt=100,rate=20,queue=20", ["files", "download"]],
+  policer: ["rtt=30,rate=6,queue=50,policer", FEW_JOBS],
   "very-lossy": ["rtt=180,rate=60,queue=80,loss=2", ["files", "page", "sql"]],
   satellite: ["rtt=600,rate=50,queue=300,loss=0.5", ["files", "download"]],
   "fast-shallow-queue": ["rtt=160,rate=150,queue=15,neighbour", ["stream"]],
@@ -126,7 +127,7 @@ function drawSettings(random: Random): string {
   const between = (low: number, high: number): number =>
     Number(Math.exp(random.between(Math.log(low), Math.log(high))).toPrecision(2));
   const rtt = between(10, 250);
-  const rate = between(4, 20);
+  const rate = between(3, 12);
   const traits = [
     `loss=${between(0.1, 2)}`,
     `loss=${between(0.5, 2)},burst=${between(10, 80)}`,

@@ -1,6 +1,6 @@
 /** Judges the scorecard's samples, and formats its tables. */
 import { figure, limited, markdownTable, median, type Row, row, tableOf } from "../support/report.ts";
-import { FILE_BYTES, PAGE, SIDE_FIGURES } from "./jobs.ts";
+import { fileBytesOf, PAGE, SIDE_FIGURES } from "./jobs.ts";
 import type { Sample } from "./measure.ts";
 import type { Path } from "./paths.ts";
 import type { Contender } from "./testbed.ts";
@@ -114,7 +114,7 @@ function boundsOf(cell: Cell): Row[] {
   const own = cell.of(ARCTIC);
   if (own === undefined) return [];
   if ((job === "files" || job === "download") && isSteady(path) && lossPercent <= 1) {
-    const limitMs = 2 * roundTripMs + (FILE_BYTES[job] * 8) / (PAYLOAD_SHARE * downMbit * 1000);
+    const limitMs = 2 * roundTripMs + (fileBytesOf(job, path.line) * 8) / (PAYLOAD_SHARE * downMbit * 1000);
     return [
       limited(name, "× the physical limit", own / limitMs, lossPercent > 0 ? GOALS.file.lossy : GOALS.file.clean),
     ];

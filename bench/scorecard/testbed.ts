@@ -22,12 +22,14 @@ const NEIGHBOUR_PORT = "5201";
 
 export class Testbed {
   readonly sites: Sites;
+  readonly path: Pick<Path, "line">;
   readonly line: EmulatedLine;
   /** The URL at which the client reaches the server's files. */
   readonly webServer: string;
 
-  private constructor(sites: Sites, line: EmulatedLine, webServer: string) {
+  private constructor(sites: Sites, path: Pick<Path, "line">, line: EmulatedLine, webServer: string) {
     this.sites = sites;
+    this.path = path;
     this.line = line;
     this.webServer = webServer;
   }
@@ -41,7 +43,7 @@ export class Testbed {
     await disableArp(sites);
     for (const host of [CLIENT, SERVER] as const) await configureTcp(sites, host, contender.kind === "bbr");
     await startWebServer(sites);
-    const testbed = new Testbed(sites, line, `http://${await connect(sites, path, contender)}`);
+    const testbed = new Testbed(sites, path, line, `http://${await connect(sites, path, contender)}`);
     await poll(90_000, () =>
       testbed.run(`curl --silent --fail --max-time 5 --head ${testbed.webServer}/endless`).then(
         () => undefined,
