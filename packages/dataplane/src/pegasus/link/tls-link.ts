@@ -117,7 +117,7 @@ export class TlsLink implements PeerLink {
   get roomBytes(): number {
     const path = this.#isIndirect ? undefined : measurePath(this.#socket);
     if (path === undefined) return Number.POSITIVE_INFINITY;
-    const windowBytes = this.#smallFlows?.bytes(path, this.bytesPerMs) ?? path.windowBytes;
+    const windowBytes = this.#smallFlows?.bytes(path, this.#rate?.state) ?? path.windowBytes;
     return windowBytes - path.inFlightBytes - path.unsentBytes - path.segmentBytes;
   }
 

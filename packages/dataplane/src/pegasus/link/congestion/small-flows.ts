@@ -1,5 +1,7 @@
 /** Decides how much data a link of small flows may hold before the flows overflow to a bulk link. Pure. */
 
+import type { RateState } from "./path-rate.ts";
+
 export interface WindowSample {
   readonly leastRoundTripMs: number;
   readonly windowBytes: number;
@@ -19,13 +21,13 @@ export class SmallFlowsWindow {
   /**
    * A recovery shrinks the congestion window for a round trip. That does not count, because the flows would lose their
    * duplicates on the bulk link.
-   * @param bytesPerMs the path's known rate, or 0.
    */
-  bytes(path: WindowSample, bytesPerMs: number): number {
+  bytes(path: WindowSample, rate: RateState | undefined): number {
     if (!path.isRecovering) this.#windowBytes = path.windowBytes;
     const windowBytes = Math.max(this.#windowBytes, path.windowBytes);
-    if (bytesPerMs === 0) return windowBytes;
-    const shareBytes = Math.floor(WINDOW.productShare * bytesPerMs * path.leastRoundTripMs);
+    // A rate that is only a lower bound would keep the flows from ever exceeding it.
+    if (rate?.isLimit !== true) return windowBytes;
+    const shareBytes = Math.floor(WINDOW.productShare * rate.bytesPerMs * path.leastRoundTripMs);
     return Math.min(windowBytes, Math.max(WINDOW.leastBytes, shareBytes));
   }
 }
