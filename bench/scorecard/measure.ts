@@ -55,7 +55,15 @@ export async function measureHeats(newSites: NewSites, heats: readonly Heat[], p
   const fields = await allOrThrow(heats.map((heat) => enter(newSites, heat, plan)));
   await allOrThrow(fields.flat().map(warmUp));
   const load = watchLoad();
-  const samples = await allOrThrow(heats.map(({ path }, at) => runJobs(path, fields[at] ?? [], plan)));
+  const samples = await allOrThrow(
+    heats.map(({ path }, at) => {
+      // Every second path begins with the calls, which take the most CPU time, so that two paths do not run them at once.
+      const jobs = (plan.jobs ?? path.jobs).toSorted(
+        (a, b) => (at % 2) * (Number(b === "call") - Number(a === "call")),
+      );
+      return runJobs(path, fields[at] ?? [], jobs, plan);
+    }),
+  );
   process.stderr.write(`${heats.map(({ path }) => path.name).join(" and ")}: CPU load ${load().toFixed(2)}\n`);
   return samples.flat();
 }
@@ -72,11 +80,16 @@ function enter(newSites: NewSites, { path, contenders }: Heat, plan: Plan): Prom
   );
 }
 
-async function runJobs(path: Path, entrants: readonly Entrant[], plan: Plan): Promise<Sample[]> {
+async function runJobs(
+  path: Path,
+  entrants: readonly Entrant[],
+  jobs: readonly JobName[],
+  plan: Plan,
+): Promise<Sample[]> {
   const done = new AbortController();
   for (const entrant of entrants) void disturb(entrant, done.signal).catch(() => {});
   const samples: Sample[] = [];
-  for (const job of plan.jobs ?? path.jobs) {
+  for (const job of jobs) {
     const ofJob = await repeat(entrants, job, plan);
     samples.push(...ofJob);
     logSamples(path, ofJob);
