@@ -8,7 +8,7 @@ import { yieldForMs } from "../../src/pegasus/flows/timers.ts";
 import { PathRate } from "../../src/pegasus/link/congestion/path-rate.ts";
 import { LinkControl } from "../../src/pegasus/link/link-control.ts";
 import { fdOf } from "../../src/pegasus/link/node-internals.ts";
-import { restartBbr, slowStart, tuneLinkSocket } from "../../src/pegasus/link/socket.ts";
+import { slowStart, tuneLinkSocket, withoutPacing } from "../../src/pegasus/link/socket.ts";
 import { measurePath, modelOf } from "../../src/pegasus/link/tcp-info.ts";
 
 const IPPROTO_TCP = 6;
@@ -33,7 +33,7 @@ function congestionControlOf(socket: Socket): string {
   return name.toString().replaceAll("\0", "");
 }
 
-test("without BBR, a link keeps the host's congestion control after a restart and a takeover", async () => {
+test("without BBR, a link keeps the host's congestion control after a write without pacing", async () => {
   const socket = await openSocket();
   const before = congestionControlOf(socket);
   const { setsockopt } = libc();
@@ -41,9 +41,11 @@ test("without BBR, a link keeps the host's congestion control after a restart an
     .spyOn(libc(), "setsockopt")
     .mockImplementation((...args) => (String(args[3]) === "bbr" ? -1 : setsockopt(...args)));
   onTestFinished(() => refusingBbr.mockRestore());
+  const write = vi.fn();
   tuneLinkSocket(socket);
-  restartBbr(socket);
+  withoutPacing(socket, write);
   slowStart(socket);
+  expect(write).toHaveBeenCalledOnce();
   expect(congestionControlOf(socket)).toBe(before);
 });
 
@@ -74,14 +76,20 @@ test.each(["the call has ended", "the connection has ended"])(
 );
 
 describeUnlessMissing(hasBbr() ? undefined : "this user cannot select BBR", "with BBR", () => {
-  test("a takeover selects Reno without a slow-start threshold, until BBR restarts", async () => {
+  test("a link uses Reno only during a write without pacing", async () => {
+    const socket = await openSocket();
+    const seen: string[] = [];
+    tuneLinkSocket(socket);
+    withoutPacing(socket, () => seen.push(congestionControlOf(socket)));
+    expect([...seen, congestionControlOf(socket)]).toEqual(["reno", "bbr"]);
+  });
+
+  test("a takeover selects Reno without a slow-start threshold, and ends BBR's model", async () => {
     const socket = await openSocket();
     tuneLinkSocket(socket);
     expect(modelOf(socket)).toBeDefined();
     slowStart(socket);
     expect([congestionControlOf(socket), modelOf(socket)]).toEqual(["reno", undefined]);
     expect(measurePath(socket)?.thresholdBytes).toBeGreaterThan(2 ** 32);
-    restartBbr(socket);
-    expect(congestionControlOf(socket)).toBe("bbr");
   });
 });

@@ -161,10 +161,20 @@ export function setPriority(socket: net.Socket, priority: number): void {
   if (fd !== undefined) setLinkOption(fd, SOL_SOCKET, SO_PRIORITY, priority);
 }
 
+/**
+ * Lets the kernel send a write at once, as far as the window allows. BBR then restarts with that window. A socket without
+ * BBR keeps its congestion control.
+ */
+export function withoutPacing(socket: net.Socket, write: () => void): void {
+  const fd = fdOf(socket);
+  const isSwitched = fd !== undefined && socketsWithBbr.has(socket) && useReno(fd);
+  write();
+  if (isSwitched && fdOf(socket) === fd) useBbr(fd);
+}
+
 /** BBR begins its startup phase again, with the present congestion window. A socket without BBR does not change. */
 export function restartBbr(socket: net.Socket): void {
-  const fd = fdOf(socket);
-  if (fd !== undefined && socketsWithBbr.has(socket) && useReno(fd)) useBbr(fd);
+  withoutPacing(socket, () => {});
 }
 
 /**

@@ -1,5 +1,5 @@
 import type { TLSSocket } from "node:tls";
-import { TLS_LINK_TIMING } from "../../base/timing/pegasus.ts";
+import { SHORTEST_PATH_MS, TLS_LINK_TIMING } from "../../base/timing/pegasus.ts";
 import { capabilitiesOf, LINK_VERSIONS, type LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import type { LinkSample } from "../../plan/contract/loss-repair.ts";
 import type { PeerLink, Receiver } from "../flows/lane.ts";
@@ -7,12 +7,12 @@ import * as TIMERS from "../flows/timers.ts";
 import { ProtocolError } from "../frames/frame.ts";
 import type { LinkHandlers } from "../peers/network.ts";
 import type { PathRate } from "./congestion/path-rate.ts";
-import { SmallFlowsWindow } from "./congestion/small-flows.ts";
+import { SmallFlowsControl } from "./congestion/small-flows.ts";
 import { LinkControl } from "./link-control.ts";
 import { TrafficCounter } from "./link-traffic.ts";
 import { fdOf, readInto } from "./node-internals.ts";
 import { pathRateOf } from "./path-rates.ts";
-import { limitUnsent, tuneLinkSocket } from "./socket.ts";
+import { limitUnsent, tuneLinkSocket, withoutPacing } from "./socket.ts";
 import type { SocketKeepalive } from "./socket-keepalive.ts";
 import { measurePath, type PathMeasure } from "./tcp-info.ts";
 
@@ -65,7 +65,8 @@ export class TlsLink implements PeerLink {
   readonly #rate: PathRate | undefined;
   readonly #control: LinkControl | undefined;
   /** Present if the link carries small flows. */
-  #smallFlows: SmallFlowsWindow | undefined;
+  #smallFlows: SmallFlowsControl | undefined;
+  #leastRoundTripMs = 0;
   /** The activity since the last sample: the bytes written, and whether any had to wait. */
   #sampled = { bytes: 0, isBacklogged: false };
   /** The kernel's counts of segments at the last sample. */
@@ -117,7 +118,7 @@ export class TlsLink implements PeerLink {
   get roomBytes(): number {
     const path = this.#isIndirect ? undefined : measurePath(this.#socket);
     if (path === undefined) return Number.POSITIVE_INFINITY;
-    const windowBytes = this.#smallFlows?.bytes(path, this.#rate?.state) ?? path.windowBytes;
+    const windowBytes = this.#smallFlows?.windowBytes(path, this.#rate?.state) ?? path.windowBytes;
     return windowBytes - path.inFlightBytes - path.unsentBytes - path.segmentBytes;
   }
 
@@ -127,15 +128,19 @@ export class TlsLink implements PeerLink {
     this.#sampled.bytes += bytes.length;
     busyLinks.add(this);
     this.#options.keepalive?.beforeWrite();
-    this.#socket.write(bytes, (error) => {
-      if (error) return;
-      if (this.#control === undefined) written();
-      else this.#control.pass(written);
-    });
+    const write = (): boolean =>
+      this.#socket.write(bytes, (error) => {
+        if (error) return;
+        if (this.#control === undefined) written();
+        else this.#control.pass(written);
+      });
+    const path = this.#smallFlows && this.#leastRoundTripMs >= SHORTEST_PATH_MS ? measurePath(this.#socket) : undefined;
+    if (path && this.#smallFlows?.takeBurst(bytes.length, path, performance.now())) withoutPacing(this.#socket, write);
+    else write();
   }
 
   carrySmallFlows(): void {
-    this.#smallFlows = new SmallFlowsWindow();
+    this.#smallFlows = new SmallFlowsControl();
     this.#control?.carrySmallFlows();
   }
 
@@ -210,6 +215,7 @@ export class TlsLink implements PeerLink {
     this.#adaptedAt = performance.now();
     const path = measurePath(this.#socket);
     if (path === undefined) return;
+    this.#leastRoundTripMs = path.leastRoundTripMs;
     this.#sampled.isBacklogged ||= path.unsentBytes > 0;
     this.#control?.adapt(path, this.#adaptedAt, writeBytes);
     const ms = Math.min(TLS_LINK_TIMING.maxUnsentMs, Math.max(TLS_LINK_TIMING.minUnsentMs, path.roundTripMs));

@@ -1,6 +1,15 @@
-/** Decides how much data a link of small flows may hold before the flows overflow to a bulk link. Pure. */
+/** The corrections for a link of small flows, which is mostly idle. Pure. */
 
 import type { RateState } from "./path-rate.ts";
+
+export interface IdleSample {
+  readonly roundTripMs: number;
+  readonly leastRoundTripMs: number;
+  readonly unsentBytes: number;
+  /** The time since the last data was sent, and the retransmission timeout. */
+  readonly silentMs: number;
+  readonly timeoutMs: number;
+}
 
 export interface WindowSample {
   readonly leastRoundTripMs: number;
@@ -9,25 +18,53 @@ export interface WindowSample {
 }
 
 /**
+ * The size of the allowance for bursts, which an uplink's queue should be able to hold. It refills within an eighth of a round
+ * trip.
+ */
+const BURST_BYTES = 64 * 1024;
+/** A write up to this size adds little to a long queue, so it may skip pacing even then. */
+const SMALL_BYTES = 4 * 1024;
+const REFILL_SHARE = 1 / 8;
+
+/**
  * More than this share of the path's bandwidth-delay product would fill the path together with its duplicates, and so needs
  * the controller of a bulk link.
  */
 const WINDOW = { productShare: 0.5, leastBytes: 32 * 1024 } as const;
 
-export class SmallFlowsWindow {
+export class SmallFlowsControl {
+  #bytes = BURST_BYTES;
+  #at = 0;
   /** The congestion window before the latest recovery. */
   #windowBytes = 0;
 
   /**
-   * A recovery shrinks the congestion window for a round trip. That does not count, because the flows would lose their
-   * duplicates on the bulk link.
+   * The data that the link may hold before flows overflow to a bulk link. A recovery shrinks the congestion window for a
+   * round trip. That does not count, because the flows would lose their duplicates on the bulk link.
    */
-  bytes(path: WindowSample, rate: RateState | undefined): number {
+  windowBytes(path: WindowSample, rate: RateState | undefined): number {
     if (!path.isRecovering) this.#windowBytes = path.windowBytes;
     const windowBytes = Math.max(this.#windowBytes, path.windowBytes);
     // A rate that is only a lower bound would keep the flows from ever exceeding it.
     if (rate?.isLimit !== true) return windowBytes;
     const shareBytes = Math.floor(WINDOW.productShare * rate.bytesPerMs * path.leastRoundTripMs);
     return Math.min(windowBytes, Math.max(WINDOW.leastBytes, shareBytes));
+  }
+
+  /**
+   * Whether this write may leave without pacing. BBR spreads a write over a fraction of the round trip, and pauses every ten
+   * seconds to measure the path. On a mostly idle link, both only add delay.
+   */
+  takeBurst(bytes: number, path: IdleSample, nowMs: number): boolean {
+    const { roundTripMs, leastRoundTripMs } = path;
+    const refilled = (BURST_BYTES * (nowMs - this.#at)) / (leastRoundTripMs * REFILL_SHARE);
+    this.#bytes = Math.min(BURST_BYTES, this.#bytes + refilled);
+    this.#at = nowMs;
+    // After a pause of a whole timeout, the kernel would shrink the window of any algorithm other than BBR.
+    const isWindowKept = path.silentMs < path.timeoutMs * 0.9;
+    const hasRoom = path.unsentBytes === 0 && (bytes <= SMALL_BYTES || roundTripMs < 2 * leastRoundTripMs + 10);
+    if (!isWindowKept || !hasRoom || bytes > this.#bytes) return false;
+    this.#bytes -= bytes;
+    return true;
   }
 }

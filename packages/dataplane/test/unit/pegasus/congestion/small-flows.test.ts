@@ -1,16 +1,34 @@
 import { expect, test } from "vitest";
-import { SmallFlowsWindow } from "../../../../src/pegasus/link/congestion/small-flows.ts";
+import { SmallFlowsControl } from "../../../../src/pegasus/link/congestion/small-flows.ts";
+
+const IDLE = { roundTripMs: 80, leastRoundTripMs: 80, unsentBytes: 0, silentMs: 50, timeoutMs: 280 };
+const isUnpaced = (bytes: number, path: Partial<typeof IDLE>) =>
+  new SmallFlowsControl().takeBurst(bytes, { ...IDLE, ...path }, 0);
+
+test("answers leave at once, and a stream of them only as fast as the allowance returns", () => {
+  const control = new SmallFlowsControl();
+  const takeAt = (now: number) => control.takeBurst(30_000, IDLE, now);
+  expect([0, 0, 0, 1, 10, 10, 10].map(takeAt)).toEqual([true, true, false, false, true, true, false]);
+});
+
+test("beside a long queue, only a small write leaves at once", () => {
+  expect([300, 30_000].map((bytes) => isUnpaced(bytes, { roundTripMs: 400 }))).toEqual([true, false]);
+});
+
+test("BBR keeps a link that is backlogged, or whose window another algorithm would shrink", () => {
+  expect([{ unsentBytes: 1 }, { silentMs: 280 }].map((path) => isUnpaced(300, path))).toEqual([false, false]);
+});
 
 test("a recovery does not shrink the window of the small flows, but a window that stays smaller does", () => {
-  const window = new SmallFlowsWindow();
+  const control = new SmallFlowsControl();
   const windowOf = (windowBytes: number, isRecovering: boolean) =>
-    window.bytes({ leastRoundTripMs: 80, windowBytes, isRecovering }, undefined);
+    control.windowBytes({ leastRoundTripMs: 80, windowBytes, isRecovering }, undefined);
   expect([windowOf(90_000, false), windowOf(6000, true), windowOf(50_000, false)]).toEqual([90_000, 90_000, 50_000]);
 });
 
 test("the small flows leave half of a known path to their duplicates, in whole bytes", () => {
   const path = { leastRoundTripMs: 80, windowBytes: 2_000_000, isRecovering: false };
   const bytesOf = (isLimit: boolean) =>
-    new SmallFlowsWindow().bytes(path, { bytesPerMs: 2500.01, isLimit, isShallow: false });
+    new SmallFlowsControl().windowBytes(path, { bytesPerMs: 2500.01, isLimit, isShallow: false });
   expect([bytesOf(true), bytesOf(false)]).toEqual([100_000, 2_000_000]);
 });
