@@ -32,7 +32,7 @@ export const PAGE = { objects: 30, objectBytes: 60_000, connections: 6 } as cons
 /** The neighbour's rate in Mbit/s, and a call's loss in percent. */
 export const SIDE_FIGURES = { neighbour: "neighbour", callLoss: "call, loss" } as const;
 const CALL_SECONDS = 8;
-const STREAM_SECONDS = 25;
+const STREAM_SECONDS = 20;
 /** Longer than the period of BBR's pause. */
 const SQL_SECONDS = 11;
 
@@ -156,9 +156,9 @@ async function callDuringDownload(testbed: Testbed, signal: AbortSignal): Promis
   };
 }
 
-/** Twenty clients send 80 queries a second. Each line of pgbench's log has a query's time, script and lag, in µs. */
+/** Twelve clients send 50 queries a second. Each line of pgbench's log has a query's time, script and lag, in µs. */
 async function queryDatabase(testbed: Testbed, scripts: string, signal: AbortSignal): Promise<Figures> {
-  const load = `-c 20 -j 20 --rate 80 -T ${SQL_SECONDS}`;
+  const load = `-c 12 -j 4 --rate 50 -T ${SQL_SECONDS}`;
   const pgbench = `pgbench -h ${ADDRESS} -U app -n ${load} --log ${scripts} postgres >/dev/null`;
   const log = await testbed.run(`cd "$(mktemp -dp ${testbed.sites.folder})" && ${pgbench} && cat pgbench_log*`, signal);
   const queries = [...log.matchAll(/^\d+ \d+ (\d+) (\d) \d+ \d+ (\d+)$/gm)];
