@@ -28,9 +28,9 @@ const REFILL_SHARE = 1 / 8;
 
 /**
  * More than this share of the path's bandwidth-delay product would fill the path together with its duplicates, and so needs
- * the controller of a bulk link.
+ * the controller of a bulk link. A warm window holds all that one small flow sends at once.
  */
-const WINDOW = { productShare: 0.5, leastBytes: 32 * 1024 } as const;
+const WINDOW = { productShare: 0.5, leastBytes: 32 * 1024, warmBytes: 64 * 1024 } as const;
 
 export class SmallFlowsControl {
   #bytes = BURST_BYTES;
@@ -45,6 +45,8 @@ export class SmallFlowsControl {
   windowBytes(path: WindowSample, rate: RateState | undefined): number {
     if (!path.isRecovering) this.#windowBytes = path.windowBytes;
     const windowBytes = Math.max(this.#windowBytes, path.windowBytes);
+    // Any overflow counts as a download, beside which few packets get duplicates. So a warm link keeps all small flows.
+    if (windowBytes >= WINDOW.warmBytes) return Number.POSITIVE_INFINITY;
     // A rate that is only a lower bound would keep the flows from ever exceeding it.
     if (rate?.isLimit !== true) return windowBytes;
     const shareBytes = Math.floor(WINDOW.productShare * rate.bytesPerMs * path.leastRoundTripMs);

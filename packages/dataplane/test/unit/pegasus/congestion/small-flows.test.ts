@@ -23,12 +23,14 @@ test("a recovery does not shrink the window of the small flows, but a window tha
   const control = new SmallFlowsControl();
   const windowOf = (windowBytes: number, isRecovering: boolean) =>
     control.windowBytes({ leastRoundTripMs: 80, windowBytes, isRecovering }, undefined);
-  expect([windowOf(90_000, false), windowOf(6000, true), windowOf(50_000, false)]).toEqual([90_000, 90_000, 50_000]);
+  expect([windowOf(60_000, false), windowOf(6000, true), windowOf(50_000, false)]).toEqual([60_000, 60_000, 50_000]);
 });
 
-test("the small flows leave half of a known path to their duplicates, in whole bytes", () => {
-  const path = { leastRoundTripMs: 80, windowBytes: 2_000_000, isRecovering: false };
-  const bytesOf = (isLimit: boolean) =>
-    new SmallFlowsControl().windowBytes(path, { bytesPerMs: 2500.01, isLimit, isShallow: false });
-  expect([bytesOf(true), bytesOf(false)]).toEqual([100_000, 2_000_000]);
+test("a cold link takes half of a known path, in whole bytes, and a warm link takes all small flows", () => {
+  const bytesOf = (windowBytes: number, isLimit: boolean) =>
+    new SmallFlowsControl().windowBytes(
+      { leastRoundTripMs: 80, windowBytes, isRecovering: false },
+      { bytesPerMs: 1000.01, isLimit, isShallow: false },
+    );
+  expect([bytesOf(60_000, true), bytesOf(60_000, false), bytesOf(70_000, true)]).toEqual([40_000, 60_000, Infinity]);
 });
