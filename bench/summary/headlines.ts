@@ -23,53 +23,27 @@ const columns = (number: number, ...names: string[]): Source["places"] =>
 
 const RATE = { unit: "Mbit/s", better: "more" } as const;
 const DELAY = { unit: "ms", better: "less" } as const;
-const CLEAN = { page: "wan/README.md", row: ["50 Mbit/s, 20 ms, queue 50 ms"] };
-const LTE = { page: "mobile/README.md", row: ["`Verizon-LTE-short`", "download"] };
+const LOSSY_PATH = "rtt=150,rate=50,loss=0.5";
+
+function cell(title: string, path: string, job: string, ...baselines: string[]): Source {
+  return {
+    title,
+    ...DELAY,
+    page: "scorecard/README.md",
+    row: [path, job],
+    places: columns(0, "routers", ...baselines),
+  };
+}
 
 const SOURCES: readonly Source[] = [
-  {
-    title: "a download at 300 Mbit/s, 100 ms, 1 % loss",
-    ...RATE,
-    page: "wan/README.md",
-    row: ["300 Mbit/s, 100 ms, 1 % loss, queue 100 ms"],
-    places: columns(0, "CUBIC", "tuned BBR"),
-  },
-  {
-    title: "a download at 50 Mbit/s, 600 ms, 0.5 % loss, known path",
-    ...RATE,
-    page: "transfers/README.md",
-    row: ["", "12 s of a download, Mbit/s"],
-    places: columns(0, "CUBIC", "tuned BBR", "kcptun"),
-  },
-  {
-    title: "the time of a 1 MB file at 50 Mbit/s, 600 ms, 0.5 % loss",
-    unit: "× the physical limit",
-    better: "less",
-    page: "transfers/README.md",
-    row: ["", "download of 1 MB"],
-    places: columns(0, "CUBIC", "tuned BBR", "kcptun"),
-  },
-  {
-    title: "p99 of small requests at 100 ms, 1 % loss",
-    ...DELAY,
-    page: "mobile/README.md",
-    row: ["alone: mean wait / p99, ms"],
-    places: columns(1, "CUBIC", "BBR"),
-  },
-  {
-    title: "a download on recorded LTE",
-    ...RATE,
-    ...LTE,
-    places: { Arctic: ["rate, Mbit/s", 0], BBR: ["rate, Mbit/s", 1] },
-  },
-  {
-    title: "a call's round trip during that download",
-    ...DELAY,
-    ...LTE,
-    places: { Arctic: ["call, ms", 0], BBR: ["call, ms", 1] },
-  },
-  { title: "a download at 50 Mbit/s, 20 ms, no loss", ...RATE, ...CLEAN, places: columns(0, "CUBIC", "tuned BBR") },
-  { title: "a call's round trip during that download", ...DELAY, ...CLEAN, places: columns(1, "CUBIC", "tuned BBR") },
+  cell("each MB of a long download at 150 ms, 0.5 % loss", LOSSY_PATH, "stream", "BBR", "kcptun"),
+  cell("5 MB with curl on that path", LOSSY_PATH, "download", "BBR", "kcptun"),
+  cell("a git clone on that path", LOSSY_PATH, "git", "BBR"),
+  cell("four files with smbclient on that path", LOSSY_PATH, "smb", "BBR"),
+  cell("a SQL query on that path", LOSSY_PATH, "sql", "BBR"),
+  cell("3 MB with curl at 20 ms, no loss", "clean", "download"),
+  cell("a call's round trip during a download on a mobile uplink", "mobile", "call"),
+  cell("each MB of that download", "mobile", "call's download"),
   {
     title: "proxied TCP on a LAN",
     unit: "Gbit/s",
