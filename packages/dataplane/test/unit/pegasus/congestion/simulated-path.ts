@@ -1,7 +1,6 @@
 /** A path with one bottleneck, on virtual time that advances in steps of 1 ms. */
 import { createRandom } from "@arctic/testkit/base/random.ts";
-import { Jitter } from "../../../../../../examples/quickstart/emulator/jitter.ts";
-import { varyingTrace } from "../../../../../../examples/quickstart/emulator/varying-rate.ts";
+import { Jitter, varyingTrace } from "@arctic/testkit/doubles/path-models.ts";
 
 export const SEGMENT_BYTES = 1448;
 export const segmentsPerMsOf = (mbit: number) => (mbit * 125) / SEGMENT_BYTES;
