@@ -51,7 +51,7 @@ refuse_older() {
 # refuse_downgrade INSTALLED NEW: exits, because an older agent may not understand the state of a newer one.
 refuse_downgrade() {
   echo "arctic: cannot downgrade from $1 to $2, which may not understand the newer state. To downgrade anyway:" >&2
-  echo "  remove arctic, install $2, and restore $(backup_from "$2") as docs/tasks/upgrade-and-backup.md says." >&2
+  echo "  remove arctic without purging it, install $2, and restore $(backup_from "$2") as docs/tasks/upgrade-and-backup.md says." >&2
   exit 1
 }
 
@@ -101,9 +101,33 @@ stop_for_good() {
 
 remove_state() {
   rm -rf /var/lib/arctic /run/arctic /etc/arctic /etc/default/arctic-agent /etc/default/arctic-dataplane
+  if getent passwd arctic >/dev/null; then userdel arctic; fi
+  remove_units
+}
+
+# Keeps license.key, which nothing can replace. A host with a backup may be about to be downgraded, so it also keeps its
+# backups, its settings and its user.
+remove_state_except_backups() {
+  if [ -n "$(ls -A /var/lib/arctic/backups 2>/dev/null)" ]; then
+    find /var/lib/arctic -mindepth 1 -maxdepth 1 ! -name backups -exec rm -rf {} +
+    rm -rf /run/arctic
+    remove_units
+    echo "arctic: kept /var/lib/arctic/backups and /etc/arctic, which hold keys. To delete them: install.sh purge"
+  elif [ -e /etc/arctic/license.key ]; then
+    kept=$(mktemp -d /etc/arctic.XXXXXX)
+    mv /etc/arctic/license.key "$kept"
+    remove_state
+    chmod 755 "$kept"
+    mv "$kept" /etc/arctic
+    echo "arctic: kept /etc/arctic/license.key. To delete it: install.sh purge"
+  else
+    remove_state
+  fi
+}
+
+remove_units() {
   rm -f /etc/systemd/system/arctic.service /etc/systemd/system/multi-user.target.wants/arctic-agent.service \
     /etc/systemd/system/multi-user.target.wants/arctic-dataplane.service \
     /etc/systemd/system/sysinit.target.wants/arctic-boot-table.service
-  if getent passwd arctic >/dev/null; then userdel arctic; fi
   if systemd_runs; then systemctl daemon-reload; fi
 }

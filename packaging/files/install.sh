@@ -1,5 +1,6 @@
 # install.sh installs or upgrades Arctic on this host.
-# install.sh remove deletes the programs, settings, keys and state.
+# install.sh remove deletes the programs and the state. It keeps backups and license.key.
+# install.sh purge deletes everything.
 set -eu
 
 if [ "$(id -u)" != 0 ]; then
@@ -37,16 +38,16 @@ case "${1:-install}" in
       echo "install.sh: systemd is not running, so start or restart arctic-dataplane and arctic-agent yourself. See docs/tasks/deployments.md."
     fi
     ;;
-  remove)
-    stop_for_good
+  remove | purge)
+    if [ -e /usr/lib/arctic ]; then stop_for_good; fi
     rm -rf /usr/lib/arctic /usr/share/doc/arctic /usr/bin/arctic /usr/bin/arctic-agent /usr/bin/arctic-dataplane \
       /usr/lib/systemd/system/arctic-*.service \
       /usr/share/bash-completion/completions/arctic /usr/share/fish/vendor_completions.d/arctic.fish \
       /usr/share/man/man1/arctic.1.gz /usr/share/man/man8/arctic-*.8.gz /usr/share/zsh/vendor-completions/_arctic
-    remove_state
+    if [ "$1" = purge ]; then remove_state; else remove_state_except_backups; fi
     ;;
   *)
-    echo "install.sh: unknown command: $1. Use install.sh or install.sh remove." >&2
+    echo "install.sh: unknown command: $1. Use install.sh, install.sh remove or install.sh purge." >&2
     exit 2
     ;;
 esac
