@@ -15,7 +15,7 @@ export interface MergePlan extends Omit<CarriedConfiguration, "obstacles"> {
   readonly younger: Side;
   /** The services to approve in the older cluster. */
   readonly approvals: readonly Service[];
-  /** In the order of the moves. The host that answers the CLI comes last, because it relays to the others. */
+  /** In the order of the moves. */
   readonly moves: readonly Move[];
   /** The removals in the older cluster that the change set undoes. */
   readonly undoes: readonly UndoneChange[];
@@ -43,9 +43,7 @@ export async function planMerge(older: Side, younger: Side, key?: RootKey): Prom
   };
   if (isTransfer(older, younger)) refuseIfAny(await transferObstacles(older, younger, key));
   const arrived = new Set(older.peers.map(({ id }) => id));
-  const hosts = younger.peers
-    .filter(({ id }) => !arrived.has(id))
-    .sort((a, b) => Number(a.is_local) - Number(b.is_local));
+  const hosts = younger.peers.filter(({ id }) => !arrived.has(id)).sort((a, b) => turnOf(a) - turnOf(b));
   const services = younger.services.filter(({ source_peer_id }) => !arrived.has(source_peer_id));
   const { obstacles, ...carried } = carriedConfiguration(older, younger, await endpointsOfDevices(older, younger));
   refuseIfAny([
@@ -91,6 +89,12 @@ export async function planMerge(older: Side, younger: Side, key?: RootKey): Prom
     effects: checked?.effects,
     undoes: checked?.undoes ?? [],
   };
+}
+
+/** A host moves before those that relay requests to it: the host that answers the CLI, and that host's neighbours. */
+function turnOf({ is_local, state }: Peer): number {
+  if (is_local) return 2;
+  return state === "connected" ? 1 : 0;
 }
 
 /** Reads the endpoints that the older cluster's default would replace. */
