@@ -32,7 +32,7 @@ const MIGRATIONS: readonly Migration[] = [
 ];
 const IF_LOST = "the client's secret must be set again, and people must sign in again before their leases end";
 
-/** The file is created at the first write. Methods throw if the disk fails. A write that has returned is saved, except for {@link extend}. */
+/** The file is created at the first write. Methods throw if the disk fails. A write that has returned is on the disk, except for {@link extend}. */
 export class SecretStore {
   readonly #path: string;
   readonly #log: Log;
@@ -136,7 +136,8 @@ export class SecretStore {
   #open(): DatabaseSync {
     if (this.#database !== undefined) return this.#database;
     this.#database = openExpendableDatabase(this.#path, MIGRATIONS, IF_LOST, this.#log);
-    this.#database.exec("PRAGMA secure_delete = ON");
+    // A provider may accept each refresh token only once, so the next token must survive a power cut.
+    this.#database.exec("PRAGMA secure_delete = ON; PRAGMA synchronous = FULL");
     return this.#database;
   }
 
