@@ -35,6 +35,14 @@ const OVERDUE_INTERVALS = 1.5;
 /** A refusal may be a mistake or a failure at the provider, so the gateway keeps the token and asks again for this long. */
 export const RETRY_REFUSED_MS = 7 * 86_400_000;
 
+/** The pause before a refused token is tried again is this share of the refusal's age, up to the limit. */
+const REFUSED_PAUSE = { ageShare: 0.5, mostMs: 6 * 3_600_000 } as const;
+
+/** Whether a refused token has rested long enough since the provider's last answer. */
+export function mayRetryRefused({ endsAt }: Renewal, answeredAt: Millis, now: Millis): boolean {
+  return now - answeredAt >= Math.min(REFUSED_PAUSE.mostMs, REFUSED_PAUSE.ageShare * (answeredAt - endsAt));
+}
+
 /** Whether the provider's last answer has ended the lease. */
 export function isRefused({ renewedAt, endsAt }: Renewal): boolean {
   return endsAt <= renewedAt;

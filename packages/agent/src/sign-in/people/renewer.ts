@@ -5,7 +5,7 @@ import type { Log } from "../../base/host/log.ts";
 import { ProviderFailure } from "../provider/failure.ts";
 import { asFailure, type Provider } from "../provider/provider.ts";
 import type { Directory } from "./directory.ts";
-import { isDue, isRenewed, type Renewal, renewalIntervalMs } from "./leases.ts";
+import { isDue, isRenewed, mayRetryRefused, type Renewal, renewalIntervalMs } from "./leases.ts";
 
 export interface RenewerParts {
   readonly directory: Directory;
@@ -29,7 +29,7 @@ export class Renewer {
   readonly #parts: RenewerParts;
   /** The people whose last renewal has failed, with the token that they had afterwards. */
   readonly #failedById = new Map<string, { failure: ProviderFailure; atMs: number; token: string | undefined }>();
-  /** When the provider last answered about each person. A refused person is asked about no more often than the others. */
+  /** When the provider last answered about each person. */
   readonly #answeredAtById = new Map<string, Millis>();
   #probedAtMs: number | undefined;
   #isStopping = false;
@@ -71,7 +71,8 @@ export class Renewer {
     const { lease_seconds } = delegation();
     const startedAtMs = clock.elapsedMs();
     const retryFromMs = startedAtMs - Math.min(LONGEST_RETRY_MS, renewalIntervalMs(lease_seconds) / 2);
-    if (this.#probedAtMs === undefined || (provider.failure !== undefined && this.#probedAtMs <= retryFromMs)) {
+    const isFailing = provider.failure !== undefined && !provider.isPaused;
+    if (this.#probedAtMs === undefined || (isFailing && this.#probedAtMs <= retryFromMs)) {
       this.#probedAtMs = startedAtMs;
       await provider.probe();
       if (this.#isStopping) return;
@@ -81,21 +82,21 @@ export class Renewer {
       if (renewable.get(id)?.refreshToken !== token) this.#failedById.delete(id);
     for (const id of this.#answeredAtById.keys()) if (!renewable.has(id)) this.#answeredAtById.delete(id);
     const now = clock.now();
-    const lastAnswer = (id: string, renewal: Renewal): Renewal =>
-      isRenewed(renewal) ? renewal : { ...renewal, renewedAt: this.#answeredAtById.get(id) ?? renewal.renewedAt };
+    const needsAnswer = (id: string, renewal: Renewal): boolean => {
+      if (isRenewed(renewal)) return isDue(id, renewal, lease_seconds, now);
+      const renewedAt = this.#answeredAtById.get(id) ?? renewal.renewedAt;
+      return isDue(id, { ...renewal, renewedAt }, lease_seconds, now) && mayRetryRefused(renewal, renewedAt, now);
+    };
     const triedAtMs = (id: string): number => this.#failedById.get(id)?.atMs ?? Number.MIN_SAFE_INTEGER;
     const overruled = directory.overruled();
     const queue = [...renewable]
-      .filter(
-        ([id, renewal]) =>
-          (overruled.has(id) || isDue(id, lastAnswer(id, renewal), lease_seconds, now)) && triedAtMs(id) <= retryFromMs,
-      )
+      .filter(([id, renewal]) => (overruled.has(id) || needsAnswer(id, renewal)) && triedAtMs(id) <= retryFromMs)
       .map(([id]) => id)
       .sort((a, b) => triedAtMs(b) - triedAtMs(a));
     const endsAtMs = clock.elapsedMs() + ROUND_MS;
     let failures = 0;
     const mayContinue = (): boolean =>
-      !this.#isStopping && failures < FAILURES_PER_ROUND && clock.elapsedMs() < endsAtMs;
+      !this.#isStopping && !provider.isPaused && failures < FAILURES_PER_ROUND && clock.elapsedMs() < endsAtMs;
     const work = async (): Promise<void> => {
       for (let id = queue.pop(); id !== undefined && mayContinue(); id = queue.pop()) {
         await this.#renew(id);
@@ -114,7 +115,7 @@ export class Renewer {
     const doubtful = [...this.#failedById].filter(
       ([, { failure, atMs }]) => failure.facts.cause === "client_refused" && atMs >= sinceMs,
     );
-    if (doubtful.length === 0 || this.#isStopping) return;
+    if (doubtful.length === 0 || this.#isStopping || this.#parts.provider.isPaused) return;
     const [colleague] =
       directory.renewable().find(([id, renewal]) => isRenewed(renewal) && !this.#failedById.has(id)) ?? [];
     if (colleague === undefined) return;

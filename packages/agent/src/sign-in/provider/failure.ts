@@ -3,6 +3,8 @@ import { type FactsOf, type Fault, fault, faultText } from "@arctic/core/faults"
 /** A request to the provider has failed. The message is for the log, and contains no secret. */
 export class ProviderFailure extends Error {
   readonly facts: FactsOf<"provider_failed">;
+  /** Present if the provider is overloaded: how long it wants no requests. */
+  retryAfterMs: number | undefined;
 
   /** @param detail more for the log, such as the provider's own description */
   constructor(facts: FactsOf<"provider_failed">, detail?: string) {

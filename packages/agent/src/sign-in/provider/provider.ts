@@ -39,11 +39,17 @@ export class Provider {
   /** The latest failure that affects everybody. Undefined once the provider works again. */
   failure: ProviderFailure | undefined;
   hasAnswered = false;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(client: ProviderClient, secret: () => string | undefined, clock: Clock) {
     this.#client = client;
     this.#secret = secret;
     this.#clock = clock;
+  }
+
+  /** True while the provider has asked for a pause. Sign-ins ignore it, because a person waits for them. */
+  get isPaused(): boolean {
+    return this.#clock.elapsedMs() < this.#pausedUntilMs;
   }
 
   /** Discovers the provider again, and uses the current secret from now on. */
@@ -71,7 +77,7 @@ export class Provider {
       this.failure = undefined;
       return result;
     } catch (error) {
-      const failure = asFailure(error);
+      const failure = this.#noted(error);
       if (generalCauses.includes(failure.facts.cause)) this.failure = failure;
       throw failure;
     }
@@ -95,8 +101,15 @@ export class Provider {
       if (!TOKEN_CAUSES.includes(this.failure?.facts.cause ?? "")) this.failure = undefined;
       return await OpenIdClient.create(metadata, this.#client.client_id, this.#secret(), this.#clock);
     } catch (error) {
-      this.failure = asFailure(error);
+      this.failure = this.#noted(error);
       throw this.failure;
     }
+  }
+
+  #noted(error: unknown): ProviderFailure {
+    const failure = asFailure(error);
+    if (failure.retryAfterMs !== undefined)
+      this.#pausedUntilMs = Math.max(this.#pausedUntilMs, this.#clock.elapsedMs() + failure.retryAfterMs);
+    return failure;
   }
 }

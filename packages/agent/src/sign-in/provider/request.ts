@@ -1,5 +1,5 @@
 /** Makes all requests to OpenID Connect providers. It uses Node's HTTP client, which needs less CPU than `fetch`. */
-import type { IncomingMessage } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { isLoopbackUrl, ProxyFailure, sendRequest } from "../../base/transport/outgoing-http.ts";
 import { ProviderFailure } from "./failure.ts";
 
@@ -14,6 +14,8 @@ interface Outgoing {
 export type BodyListener = (body: Buffer) => void;
 
 const MAX_REPLY_BYTES = 1024 * 1024;
+/** The pause after "too many requests" without a time, and the longest pause. */
+const RETRY_AFTER_MS = { unnamed: 60_000, most: 3_600_000 } as const;
 
 /**
  * Like `fetch`, but follows no redirects. Rejects with ProviderFailure if the provider is unreachable or overloaded.
@@ -57,10 +59,20 @@ async function responseFrom(reply: IncomingMessage, onBody: BodyListener | undef
     chunks.push(chunk);
   }
   const { statusCode: status = 500, headers } = reply;
-  if (status >= 500 || status === 429) throw new ProviderFailure({ cause: "unreachable", error: `HTTP ${status}` });
+  if (status >= 500 || status === 429) {
+    const failure = new ProviderFailure({ cause: "unreachable", error: `HTTP ${status}` });
+    failure.retryAfterMs = retryAfterMsIn(headers) ?? (status === 429 ? RETRY_AFTER_MS.unnamed : undefined);
+    throw failure;
+  }
   const body = Buffer.concat(chunks);
   if (status === 200) onBody?.(body);
   // Without `WWW-Authenticate`, openid-client reports the error code in the body.
   const kept = { "content-type": headers["content-type"] ?? "" };
   return new Response(size === 0 ? null : body, { status, headers: kept });
+}
+
+/** RFC 9110 section 10.2.3: seconds, or a date by the provider's clock. */
+function retryAfterMsIn({ "retry-after": text = "", date = "" }: IncomingHttpHeaders): number | undefined {
+  const ms = /^\d+$/.test(text) ? 1000 * Number(text) : Date.parse(text) - Date.parse(date);
+  return Number.isNaN(ms) ? undefined : Math.min(RETRY_AFTER_MS.most, Math.max(0, ms));
 }

@@ -1,4 +1,7 @@
 /** The provider accepts each refresh token once, so a gateway that loses the next token ends the person's lease. */
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import type { Delegation } from "@arctic/core/access";
 import {
   type Behaviour,
@@ -6,7 +9,7 @@ import {
   type IdentityProvider,
   startIdentityProvider,
 } from "@arctic/testkit/sign-in/identity-provider.ts";
-import { afterAll, beforeAll, expect, it } from "vitest";
+import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { systemClock } from "../../../src/base/host/clock.ts";
 import { Provider } from "../../../src/sign-in/provider/provider.ts";
 
@@ -76,4 +79,23 @@ it.each<[string, Partial<Behaviour>]>([
     Object.assign(server.behaviour, usual),
   );
   expect(answers).toMatchObject([{ groups: ["staff"] }, { groups: ["staff"] }]);
+});
+
+it.each([
+  [429, { "retry-after": "120" }, 120_000],
+  [429, {}, 60_000],
+  [503, { date: "Fri, 01 Jan 2027 10:00:00 GMT", "retry-after": "Fri, 01 Jan 2027 10:05:00 GMT" }, 300_000],
+  [429, { "retry-after": "999999999" }, 3_600_000],
+])("HTTP %i with %j pauses the renewals for %i ms", async (status, headers, pauseMs) => {
+  const busy = createServer((_, response) => response.writeHead(status, headers).end()).listen(0, "127.0.0.1");
+  onTestFinished(() => void busy.close().closeAllConnections());
+  await once(busy, "listening");
+  let elapsedMs = 0;
+  const client = { issuer: `http://127.0.0.1:${(busy.address() as AddressInfo).port}`, client_id: "arctic" };
+  const paused = new Provider(client, () => undefined, { ...systemClock, elapsedMs: () => elapsedMs });
+  await expect(paused.renew(delegation, "token", () => {})).rejects.toThrow(`HTTP ${status}`);
+  elapsedMs = pauseMs - 1;
+  expect(paused.isPaused).toBe(true);
+  elapsedMs = pauseMs;
+  expect(paused.isPaused).toBe(false);
 });

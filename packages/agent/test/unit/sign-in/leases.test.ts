@@ -1,6 +1,12 @@
 import { personIdOf } from "@arctic/core/internal";
 import { describe, expect, it } from "vitest";
-import { isDue, type LeaseHolder, planLeases, renewalIntervalMs } from "../../../src/sign-in/people/leases.ts";
+import {
+  isDue,
+  type LeaseHolder,
+  mayRetryRefused,
+  planLeases,
+  renewalIntervalMs,
+} from "../../../src/sign-in/people/leases.ts";
 
 const LEASE_S = 12 * 3_600;
 const START = Date.UTC(2027, 0, 1);
@@ -90,4 +96,14 @@ it("ends a lease at its sign-in's maximum age, without shortening the common lea
   });
   const plan = planLeases([holder("old", now - 990_000), holder("new", now)], 0, 100, now, 1_000);
   expect(plan).toEqual({ common: 10_100, untilById: new Map([["old", 10_010]]) });
+});
+
+it("retries a refused token soon at first, and then four times a day", () => {
+  const refusal = { refreshToken: "token", renewedAt: START, endsAt: START };
+  const times = [START];
+  for (let now = START; now < START + 7 * 86_400_000; now += renewalIntervalMs(LEASE_S))
+    if (now > START && mayRetryRefused(refusal, times.at(-1) ?? 0, now)) times.push(now);
+  expect(times[1]).toBe(START + renewalIntervalMs(LEASE_S));
+  expect(times.filter((time) => time >= START + 6 * 86_400_000)).toHaveLength(4);
+  expect(times.length).toBeLessThan(45);
 });
