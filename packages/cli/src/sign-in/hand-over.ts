@@ -29,7 +29,8 @@ export async function handOverPeople(client: Client, oldId: PeerId, heir?: PeerI
   if (!isListed(peer_id)) {
     if (delegation.gateways.length === DELEGATION_LIMITS.gateways)
       return warn([`the delegation has no room for both hosts, so ${lost}.`]);
-    const gateways = [...delegation.gateways, { ...old, peer_id }];
+    // The order counts: the default endpoint may belong to the first gateway.
+    const gateways = delegation.gateways.flatMap((one) => (one === old ? [old, { ...old, peer_id }] : [one]));
     await client.ifMatch(delegation.etag).putDelegation({ ...delegation, gateways });
   }
   for (let attempt = 1; ; attempt += 1) {

@@ -26,6 +26,8 @@ export interface DeviceGateway {
   readonly uplinkAddresses: readonly string[];
   /** True if its devices can fail over to another gateway. */
   readonly hasFailover?: boolean;
+  /** True if the cluster's default endpoint leads to another gateway. */
+  readonly isBesideDefault?: boolean;
 }
 
 /** The parts of a cluster that files depend on. */
@@ -104,6 +106,7 @@ export function freshFilesOf(source: FileSource): (device: Device) => FreshFile 
         dns,
         search_domains,
         endpoint,
+        (device as WithEndpoint).person !== undefined,
         mtu,
         source.resolverDomainOf?.(device),
         directionsOf(device).map(({ id }) => id),
@@ -112,14 +115,17 @@ export function freshFilesOf(source: FileSource): (device: Device) => FreshFile 
   );
 }
 
+type WithEndpoint = Pick<Device, "endpoint"> & { readonly person?: object | undefined };
+
 /** Returns the `host:port` for the device's file. */
-export function endpointOf(
-  device: Pick<Device, "endpoint">,
-  defaults: DeviceSettings,
-  { hosts, port }: DeviceGateway,
-): string {
-  const [host = ""] = hosts.toSorted((a, b) => rankOf(a) - rankOf(b));
-  return device.endpoint ?? defaults.endpoint ?? hostPortText({ host, port });
+export function endpointOf(device: WithEndpoint, defaults: DeviceSettings, gateway: DeviceGateway): string {
+  const [host = ""] = gateway.hosts.toSorted((a, b) => rankOf(a) - rankOf(b));
+  return chosenEndpointOf(device, defaults, gateway) ?? hostPortText({ host, port: gateway.port });
+}
+
+/** Returns the endpoint that a setting names. An enrolled device has no settings, so it skips a default that cannot work. */
+function chosenEndpointOf(device: WithEndpoint, defaults: DeviceSettings, gateway: DeviceGateway): string | undefined {
+  return device.endpoint ?? (device.person !== undefined && gateway.isBesideDefault ? undefined : defaults.endpoint);
 }
 
 export function hostOf(endpoint: string): string {
@@ -179,7 +185,7 @@ function freshFile(source: Shared, device: Device, otherSides: readonly Selectio
   return {
     gateway,
     endpoint,
-    isEndpointAnnounced: (device.endpoint ?? defaults.endpoint) === undefined,
+    isEndpointAnnounced: chosenEndpointOf(device, defaults, gateway) === undefined,
     // WireGuard's tools exempt the endpoint from a default route, but not from other routes.
     routes: isFullTunnel ? [EVERYTHING] : subtract(outermost([...wanted, ...ownResolver]), endpoints),
     areRoutesDerived: given.length === 0,

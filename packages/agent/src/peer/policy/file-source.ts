@@ -4,7 +4,7 @@ import type { PeerId } from "@arctic/core";
 import type { AnyDevice, Delegation, Device, DeviceSettings, Failover, ForwardedDomain } from "@arctic/core/access";
 import { type Access, capabilitiesOf, failoverOf } from "@arctic/core/access";
 import { parseHostPort } from "../../base/transport/address.ts";
-import { type DeviceGateway, type FileSource, isPrivateHost } from "../../gateway/devices/fresh-file.ts";
+import { type DeviceGateway, type FileSource, hostOf, isPrivateHost } from "../../gateway/devices/fresh-file.ts";
 import { memoized } from "../../gateway/devices/memoized.ts";
 import { announcedKeysOf } from "../../gateway/failover/gateway-keys.ts";
 import { hasNames, hasResolverInFile } from "../../gateway/names/plan-resolver.ts";
@@ -44,7 +44,7 @@ function usesResolver(peer: LocalPeer, policy: PolicyView, device: Device): bool
 function gatewayOf(peer: LocalPeer, policy: PolicyView, id: PeerId): DeviceGateway | undefined {
   const body = peer.bodyOf(id);
   const service = deviceServiceOf(body);
-  const hosts = body?.addresses.flatMap((text) => parseHostPort(text)?.host ?? []) ?? [];
+  const hosts = announcedHostsOf(peer, id);
   if (body === undefined || service === undefined || hosts.length === 0) return undefined;
   const uplinkAddresses = gatewayReportOf(peer, id)?.port_forwards ?? [];
   const failover = failoverOf(policy.failovers, id);
@@ -58,12 +58,41 @@ function gatewayOf(peer: LocalPeer, policy: PolicyView, id: PeerId): DeviceGatew
     hosts: withPageHost(hosts, policy.delegation?.gateways.find(({ peer_id }) => peer_id === id)?.url),
     uplinkAddresses,
     hasFailover,
+    isBesideDefault: !(failover?.peer_ids ?? [id]).some((one) => gatewaysAtDefault(peer, policy).includes(one)),
   };
+}
+
+function announcedHostsOf(peer: LocalPeer, id: PeerId): string[] {
+  return peer.bodyOf(id)?.addresses.flatMap((text) => parseHostPort(text)?.host ?? []) ?? [];
+}
+
+/**
+ * Returns the gateways to which the default endpoint leads: those that announce its host, or else those whose page has
+ * that host, or else those whose signed devices use it, or else the first gateway with a page.
+ */
+function gatewaysAtDefault(peer: LocalPeer, { deviceDefaults, delegation, allDevices }: PolicyView): PeerId[] {
+  if (deviceDefaults.endpoint === undefined || delegation === undefined) return [];
+  const host = hostOf(deviceDefaults.endpoint);
+  const members = [peer.identity, ...peer.otherAgents()].map(({ peerId }) => peerId);
+  const { gateways } = delegation;
+  const candidates = [
+    members.filter((id) => announcedHostsOf(peer, id).some((one) => one.toLowerCase() === host)),
+    gateways.filter(({ url }) => pageHostOf(url) === host).map(({ peer_id }) => peer_id),
+    allDevices
+      .filter(({ person, endpoint }) => person === undefined && endpoint === undefined)
+      .map(({ peer_id }) => peer_id),
+    gateways.slice(0, 1).map(({ peer_id }) => peer_id),
+  ];
+  return candidates.find((ids) => ids.length > 0) ?? [];
+}
+
+function pageHostOf(url: string): string | undefined {
+  return URL.parse(url)?.hostname.replace(/^\[|\]$/g, "");
 }
 
 /** A gateway behind a router announces only private addresses, but the address of its sign-in page leads to it. */
 function withPageHost(announced: readonly string[], pageUrl = ""): string[] {
-  const host = URL.parse(pageUrl)?.hostname.replace(/^\[|\]$/g, "");
+  const host = pageHostOf(pageUrl);
   const isBetter = host !== undefined && !isPrivateHost(host) && announced.every(isPrivateHost);
   return [...announced, ...(isBetter ? [host] : [])];
 }

@@ -86,7 +86,7 @@ export class Trials {
     const gateway = fileSourceOf(this.#peer, policy, undefined).gatewayOf(identity.peerId);
     if (gateway === undefined)
       return { name, text: "the gateway serves no devices", remedy: "Run arctic doctor on that host." };
-    const endpoint = endpointOf({}, policy.deviceDefaults, gateway);
+    const endpoint = endpointOf({ person: {} }, policy.deviceDefaults, gateway);
     if (!isPrivateHost(hostOf(endpoint)) || isPrivateHost(new URL(page).hostname))
       return { name, text: `files dial ${endpoint} over UDP` };
     return {
