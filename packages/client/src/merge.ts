@@ -30,5 +30,7 @@ export function mergeMethods(call: Call, decided: Decided) {
     getSuccession: () => call("getSuccession"),
     /** Answers a verified claim. Only a member's agent can sign the body. */
     handOver: (body: BodyOf<"handOver">) => call("handOver", { body }),
+    /** Asks a successor for its admission. A member signs the question. */
+    askSuccessor: (body: BodyOf<"askSuccessor">) => call("askSuccessor", { body }),
   };
 }

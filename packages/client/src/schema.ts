@@ -27,5 +27,10 @@ export * from "./schema/revocation.ts";
 export * from "./schema/service.ts";
 export * from "./schema/service-body.ts";
 export * from "./schema/sign-in.ts";
-export { type HandOver, type SuccessionClaim, successionClaimSchema } from "./schema/succession.ts";
+export {
+  type HandOver,
+  type SuccessionClaim,
+  type SuccessorAdmission,
+  successionClaimSchema,
+} from "./schema/succession.ts";
 export * from "./schema/ticket.ts";

@@ -5,6 +5,7 @@ export { DEFAULTS_FIELDS } from "./access/devices.ts";
 export { DNS_LIMITS, isDnsName } from "./access/dns.ts";
 export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns-readers.ts";
 export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
+export { hostSelectedBy, selectorOfFormer, selectorOfPeer } from "./access/gateway-selectors.ts";
 export { ownAddressesIn } from "./access/gateways.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
 export {
@@ -13,10 +14,19 @@ export {
   DELEGATION_LIMITS,
   delegatedGroups,
   groupsForClaims,
+  hasUnverifiedEmail,
 } from "./access/sign-in/delegation.ts";
+export {
+  DEVICE_LOG,
+  DEVICE_LOG_RECORDS,
+  type DeviceLogBody,
+  deviceLogIn,
+  type LogEntry,
+} from "./access/sign-in/device-log.ts";
 export { enrolmentsFrom, peopleIn } from "./access/sign-in/enrolments.ts";
 export {
   COMMON_LEASE_ID,
+  type DelegationStamp,
   ENROLMENT_RECORDS,
   ENROLMENTS,
   enrolledNameOf,
@@ -36,6 +46,7 @@ export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
 export { isSuspending, RESUMED } from "./access/versions/suspensions.ts";
 export { isResumingBatch } from "./compat/old-suspensions.ts";
 export { signObject } from "./crypto/signed.ts";
+export { predecessorsAfter, withKept } from "./license/kept-licenses.ts";
 export { operatorsOf } from "./license/license.ts";
 export { nameLike } from "./readers/name-like.ts";
 export { VERSION_PER_MS } from "./registry/record.ts";

@@ -82,6 +82,7 @@ export const PAGE_REFUSALS = {
   key_taken: "This key is in use or was revoked. Create a file with a new key.",
   device_limit: "You have as many devices as you may have. Delete a device first.",
   device_unknown: "You have no device with this name. Reload the page.",
+  device_suspended: "An administrator has suspended this device. Ask your administrator to resume it.",
   device_unusable: "The gateway cannot connect this device. Delete a device, or tell your administrator.",
   gateway_full: "The gateway has no room for more people or devices. Tell your administrator.",
   gateway_unavailable:

@@ -7,6 +7,7 @@ import { base } from "./common/operation.ts";
 const document = z.record(z.string(), z.unknown());
 const signature = z.string().max(100);
 const records = z.array(document).max(1024);
+const licenses = z.array(document).max(16);
 
 export const successionClaimSchema = z.strictObject({
   peer_id: peerId,
@@ -27,11 +28,16 @@ const handOverSchema = z.looseObject({
   address,
   cluster_id: clusterId,
   license: document,
+  kept_licenses: licenses.optional(),
   license_root: licenseRoot,
   records,
   signature,
 });
 export type HandOver = z.infer<typeof handOverSchema>;
+
+/** What shows that the successor is a member. */
+const admissionSchema = z.object({ license: document, kept_licenses: licenses.optional(), records });
+export type SuccessorAdmission = z.infer<typeof admissionSchema>;
 
 const shared = { ...base, path: "/v1/succession", before: "always", license: "exempt" } as const;
 
@@ -74,6 +80,15 @@ export const successionOperations = {
     access: "own_rule",
     summary: "Takes a member's signed answer to the claim. Once this host has joined, returns its admission",
     body: handOverSchema,
-    reply: z.object({ joined: z.object({ license: document, records }).optional() }),
+    reply: z.object({ joined: admissionSchema.optional() }),
+  },
+  askSuccessor: {
+    ...shared,
+    method: "POST",
+    path: "/v1/succession/question",
+    access: "own_rule",
+    summary: "Returns this host's admission to a member that does not know the key of the claim",
+    body: z.strictObject({ signature, from: peerId, tls_fingerprint: tlsFingerprint }),
+    reply: z.object({ joined: admissionSchema }),
   },
 } as const satisfies Record<string, Operation>;

@@ -7,9 +7,10 @@ import type { FactsOf } from "../faults/fault.ts";
 import { SELECTOR_FLAWS } from "../faults/policy.ts";
 import { type AnyDevice, networksOfDevice } from "./devices.ts";
 import type { NamedServer } from "./dns.ts";
+import { hostSelectedBy } from "./gateway-selectors.ts";
 import { contains, formatPorts, isMatch, joinPorts, type Match, parsePorts, type Traffic, without } from "./match.ts";
 import type { GatewayHost } from "./names.ts";
-import { gatewayNamedBy, gatewaySelector } from "./names.ts";
+import { gatewayNamedBy } from "./names.ts";
 import { personNamedBy } from "./sign-in/records.ts";
 import { hostOf, SiteIndex } from "./site-index.ts";
 import type { ConflictFacts, GatewayAddress, Selection, Site } from "./sites.ts";
@@ -158,7 +159,7 @@ export class Access {
 
   /** True if the selector names a peer that has no LAN yet. Its rule can come first, so that no login is interrupted. */
   awaitsNetwork(selector: string): boolean {
-    const host = this.hosts.find(({ name }) => name === gatewayNamedBy(selector));
+    const host = hostSelectedBy(selector, this.hosts);
     return host !== undefined && !this.select(ALL).networks.some(({ peer_ids }) => peer_ids.includes(host.peer_id));
   }
 
@@ -289,12 +290,12 @@ export class Access {
     return { selector: name, networks: [...networks], addresses, isServer: true };
   }
 
-  /** As in DNS, the name stands for the addresses in LANs. Of two gateways with one name, the first has it. */
-  #selectGateway(name: string): Selection {
-    const named = this.gatewayAddresses.filter(({ host, network }) => host.name === name && !network.isInternet);
-    const own = named.filter(({ host }) => host === named[0]?.host);
+  /** As in DNS, the name stands for the addresses in LANs. */
+  #selectGateway(selector: string): Selection {
+    const selected = hostSelectedBy(selector, this.hosts);
+    const own = this.gatewayAddresses.filter(({ host, network }) => host === selected && !network.isInternet);
     return {
-      selector: gatewaySelector(name),
+      selector,
       networks: [...new Set(own.map(({ network }) => network))],
       addresses: own.map(({ cidr }) => cidr),
       isServer: true,
@@ -305,8 +306,7 @@ export class Access {
   #select(selector: string): Selection {
     const server = this.#serverByName.get(selector);
     if (server !== undefined) return this.#selectServer(server);
-    const gateway = this.#isTaken(selector) ? undefined : gatewayNamedBy(selector);
-    if (gateway !== undefined) return this.#selectGateway(gateway);
+    if (!this.#isTaken(selector) && gatewayNamedBy(selector) !== undefined) return this.#selectGateway(selector);
     const part = parseCidr(selector);
     const networks = part === undefined ? this.#named(selector) : this.#around(part);
     const addresses = networks.flatMap(({ addresses, isInternet }) =>

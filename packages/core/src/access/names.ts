@@ -79,6 +79,8 @@ export interface GatewayHost {
   readonly peer_id: PeerId;
   /** The peer's label in DNS. */
   readonly name: string;
+  /** The peer's earlier labels, the oldest first, and when each ended. */
+  readonly former_names?: readonly { readonly name: string; readonly until: number }[] | undefined;
   /** The addresses of the peer's interfaces, without any mapping. */
   readonly addresses: readonly string[];
 }

@@ -39,8 +39,9 @@ import {
 import { type Failover, withoutOverlaps } from "./failover/failover.ts";
 import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
 import { descriptiveFieldsIn } from "./fields/table.ts";
+import { isSelectorOfPeer, presentSelector } from "./gateway-selectors.ts";
 import type { GatewayHost } from "./names.ts";
-import { groupsInRules, namesShape, presentNames, withNames } from "./names.ts";
+import { gatewayNamedBy, groupsInRules, namesShape, presentNames, withNames } from "./names.ts";
 import {
   blockShape,
   DELEGATION_FIELDS,
@@ -48,8 +49,10 @@ import {
   delegatedGroups,
   delegationShape,
 } from "./sign-in/delegation.ts";
+import { DEVICE_LOG, type LoggedKeys, loggedKeysIn } from "./sign-in/device-log.ts";
 import { type Enrolments, enrolmentsFrom, type Person, type Restrictions } from "./sign-in/enrolments.ts";
-import { ENROLMENTS, isPersonId } from "./sign-in/records.ts";
+import { isInterrupted } from "./sign-in/interruptions.ts";
+import { type DelegationStamp, ENROLMENTS, isPersonId } from "./sign-in/records.ts";
 import {
   type Approval,
   approvalShape,
@@ -75,7 +78,7 @@ import {
   type Subject,
 } from "./versions/subjects.ts";
 import type { Suspension } from "./versions/suspensions.ts";
-import { SUSPENSION_PREFIX, suspensionsIn } from "./versions/suspensions.ts";
+import { SUSPENSION_PREFIX, suspensionsIn, withLaterKeys } from "./versions/suspensions.ts";
 import { authorship, type Conflict, type DeviceOrigin, type RevokedKey, Versions } from "./versions/versions.ts";
 
 /** The fields that an operator sets on each type of resource, except its name. */
@@ -120,6 +123,8 @@ export class Policy {
   readonly groupsInRules: readonly string[];
   /** `undefined` unless people may sign in. */
   readonly delegation: (Delegation & Authored) | undefined;
+  /** What a gateway writes into its records of people. `undefined` without a delegation. */
+  readonly delegationStamp: DelegationStamp | undefined;
   /** The people who have signed in, at each gateway. */
   readonly people: readonly Person[];
   /** The blocked people. `name` is a person's id. */
@@ -152,6 +157,8 @@ export class Policy {
   /** Whether a client that may ping a network can ping its gateways. The founder's credential says so. */
   readonly pingsGateways: boolean;
   readonly #hosts: readonly GatewayHost[];
+  readonly #cluster: ClusterId;
+  readonly #loggedKeys: LoggedKeys;
   readonly #names: Versions;
   readonly #versions: Versions;
   /** The edits that give their subjects a value, the oldest first. */
@@ -169,6 +176,8 @@ export class Policy {
   constructor({ registry, cluster }: PolicySource, now: Millis = 0, hosts: readonly GatewayHost[] = []) {
     this.#hosts = hosts;
     this.#now = now;
+    this.#cluster = cluster.id;
+    this.#loggedKeys = loggedKeysIn(registry.live(DEVICE_LOG));
     const records = withoutDeviceNetworks(registry.live("policy"));
     const edits = editsFrom(records.sort(byPrecedence), cluster.clients);
     this.#names = new Versions(edits.filter(({ subject }) => subject.startsWith("name:")));
@@ -188,6 +197,7 @@ export class Policy {
           names,
         ),
       )
+      .map((rule) => ({ ...rule, to: [...new Set(rule.to.map((one) => this.#presentSelector(one, rule)))] }))
       .sort(byName);
     this.servers = this.#valuesOf("server:", serverShape, isDnsName).sort(byName);
     this.domains = this.#valuesOf("domain:", domainShape, isDnsName).sort(byName);
@@ -209,7 +219,11 @@ export class Policy {
         : undefined;
     this.delegation = delegation;
     this.blocks = this.#valuesOf("block:", blockShape, isPersonId);
-    const enrolments = delegation && enrolmentsFrom(registry.live(ENROLMENTS), delegation, this.#restrictions(), now);
+    this.delegationStamp = delegation && signed && { cluster_id: cluster.id, version: signed.record.version };
+    const published = registry.live(ENROLMENTS).filter((record) => !this.isInterrupted(record));
+    const enrolments = delegation && enrolmentsFrom(published, delegation, this.#restrictions(), now);
+    const nameOf = (key: string) => (this.revokedKeys.has(key) ? undefined : this.#loggedKeys.nameByKey.get(key));
+    this.suspensions = withLaterKeys(this.suspensions, nameOf, enrolments?.devices ?? []);
     const enrolled =
       delegation &&
       enrolments?.devices.map((one) => ({ ...this.#withSuspension(one), changed_by: delegation.changed_by }));
@@ -285,6 +299,16 @@ export class Policy {
     return this.#revokedKeys;
   }
 
+  /** Whether an operator has revoked this key, or a person has deleted or replaced it. */
+  hasEnded(publicKey: string): boolean {
+    return this.revokedKeys.has(publicKey) || this.#loggedKeys.ended.has(publicKey);
+  }
+
+  /** Whether the delegation has ended a gateway's people since the gateway wrote this record. */
+  isInterrupted(record: Pick<LiveRecord, "owner" | "body">): boolean {
+    return isInterrupted(record, this.#cluster, this.#versions);
+  }
+
   /** The latest file that was handed over for the device's present key. A file for another key does not count. */
   issuedFileOf({ name, public_key }: Pick<Device, "name" | "public_key">): (IssuedFile & Authored) | undefined {
     const enrolled: unknown = this.#enrolledFiles?.get(public_key);
@@ -333,7 +357,23 @@ export class Policy {
    * name, and the operator signs both. This check keeps a dishonest agent from pointing a rule at another network.
    */
   #hasTrueNames({ body }: LiveRecord): boolean {
-    return Object.entries(body.typed ?? {}).every(([name, first]) => this.namesOf(String(first)).includes(name));
+    return Object.entries(body.typed ?? {}).every(
+      ([name, first]) =>
+        this.namesOf(String(first)).includes(name) ||
+        (gatewayNamedBy(name) !== undefined && isSelectorOfPeer(String(first))),
+    );
+  }
+
+  /** A network, a group, a server or a device keeps a name that looks like a gateway's. */
+  #presentSelector(selector: string, { changed_at }: Authored): string {
+    if (gatewayNamedBy(selector) === undefined) return selector;
+    const named = [
+      ...this.networks,
+      ...this.#valuesOf("device:", deviceShape),
+      ...this.#valuesOf("server:", serverShape, isDnsName),
+    ];
+    const isTaken = named.some((one) => one.name === selector || ("groups" in one && one.groups.includes(selector)));
+    return isTaken ? selector : presentSelector(selector, Date.parse(changed_at), this.#hosts);
   }
 
   #withSuspension<T extends Pick<Device, "public_key">>(device: T): T {
@@ -343,7 +383,7 @@ export class Policy {
   #restrictions(): Restrictions {
     const blocked = new Set(this.blocks.map(({ name }) => name));
     const keys = new Set(this.devices.map(({ public_key }) => public_key));
-    return { isBlocked: (id) => blocked.has(id), isKeyTaken: (key) => keys.has(key) || this.revokedKeys.has(key) };
+    return { isBlocked: (id) => blocked.has(id), isKeyTaken: (key) => keys.has(key) || this.hasEnded(key) };
   }
 
   #isUnproxied(rule: Edit | undefined): boolean {

@@ -34,6 +34,8 @@ export interface Capabilities {
   readonly knowsNames?: boolean;
   /** Since 0.7. The peer applies rules that name a gateway. */
   readonly knowsGatewayRules?: boolean;
+  /** Since 0.8. The peer applies rules that name a gateway by its id. */
+  readonly knowsGatewayIds?: boolean;
 }
 
 /** Returns what a peer can do, according to its own record. A peer without a record has no capabilities. */
@@ -54,6 +56,7 @@ export function capabilitiesOf(body: PeerBody | undefined): Capabilities {
     knowsRuleExpiry: features.includes("changes"),
     keepsRemovals: features.includes("changes"),
     knowsGatewayRules: features.includes("hosts"),
+    knowsGatewayIds: features.includes("host-ids"),
     knowsNames: features.includes("changes"),
   };
 }

@@ -9,7 +9,14 @@ import { verifySignature } from "./strict-ed25519.ts";
  * The purpose of a signature. It is part of the signed bytes, so a signature for one purpose is invalid for every
  * other.
  */
-export type Purpose = "record" | "license" | "voucher" | "succession" | "hand-over" | "license-transfer";
+export type Purpose =
+  | "record"
+  | "license"
+  | "voucher"
+  | "succession"
+  | "hand-over"
+  | "succession-question"
+  | "license-transfer";
 
 /**
  * `arctic/<purpose>/v1` 0x00 canonicalJson(object without its `signature`). Throws if the object has no canonical JSON.

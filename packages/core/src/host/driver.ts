@@ -41,6 +41,7 @@ const IS_OPERATORS_INPUT: Readonly<Record<Input["type"], boolean>> = {
   delete: true,
   join: true,
   license: true,
+  shown: false,
   leave: true,
   decide: true,
   move: true,

@@ -52,6 +52,11 @@ export interface License {
    * decisions stay valid. At most 64.
    */
   readonly former_operators?: readonly NonNullable<License["operator"]>[] | undefined;
+  /**
+   * The issue dates of the licenses from which this license was renewed, the latest first. The operators and revocations
+   * of any other license since the earliest of them still count.
+   */
+  readonly renews?: unknown;
   /** The root that signed. */
   readonly key_id: string;
   /** Ed25519 over the other fields, base64url. */
@@ -72,6 +77,7 @@ export type LicenseTerms = Pick<
   | "ends"
   | "operator"
   | "former_operators"
+  | "renews"
 >;
 
 const operatorShape = object({ client_id: idOf("cli"), public_key: key32 });

@@ -1,6 +1,7 @@
 import type { Rejection } from "../base/rejection.ts";
 import type { MessageOf } from "../gossip/message.ts";
 import type { PeerId } from "../identity/id.ts";
+import { DECISION_KINDS } from "../trust/decision.ts";
 import { RelayedCalls } from "./connections/relayed-calls.ts";
 import type { Input } from "./contract/input.ts";
 import { Licensing } from "./membership/licensing.ts";
@@ -11,7 +12,7 @@ import { Takeover } from "./replication/takeover.ts";
 import type { Link } from "./state/link.ts";
 import type { NodeState } from "./state/state.ts";
 
-type ExtraInput = Extract<Input, { type: "open" | "move" | "call" | "answer" }>;
+type ExtraInput = Extract<Input, { type: "open" | "move" | "call" | "answer" | "shown" }>;
 type ExtraMessage = MessageOf<"license_wanted" | "license" | "voucher" | "voucher_wanted" | "call" | "answer">;
 
 export interface ExtrasEvents {
@@ -30,6 +31,7 @@ export class Extras {
   readonly calls: RelayedCalls;
   readonly takeover: Takeover;
   readonly #state: NodeState;
+  readonly #apply: Apply;
   readonly #events: ExtrasEvents;
 
   constructor(state: NodeState, apply: Apply, own: OwnRecords, events: ExtrasEvents) {
@@ -38,6 +40,7 @@ export class Extras {
     this.calls = new RelayedCalls(state);
     this.takeover = new Takeover(state, apply, own);
     this.#state = state;
+    this.#apply = apply;
     this.#events = events;
   }
 
@@ -49,6 +52,10 @@ export class Extras {
         return undefined;
       case "move":
         return this.takeover.move(input.cluster, input.records, undefined, input.transfer);
+      case "shown":
+        for (const license of input.licenses) if (this.licensing.receive(license as never)) this.#events.onLicense();
+        this.#apply.applyDecisions(input.records.filter((record) => DECISION_KINDS.has(record?.kind)));
+        return undefined;
       case "call": {
         const outcome = this.calls.call(input.peer, input.call, input.body);
         if (outcome === "dial") this.#events.onLinkWanted(input.peer);

@@ -361,6 +361,7 @@ export class Node implements ClusterNode {
     this.#receiver.receive(link, message.records);
     if (!this.#state.isMember(link.peer)) return undefined;
     this.#extras?.licensing.pull(link, message);
+    this.#extras?.licensing.sendKept(link);
     this.#antiEntropy.handleClock(link, before);
     const own = this.#state.registry.hashes;
     this.#own.compared(DIGEST_GROUPS.every((group) => own[group] === message.hashes[group]));

@@ -76,6 +76,12 @@ export function clusterView(state: NodeState, own: OwnRecords, apply: Apply): Cl
     get license() {
       return state.license;
     },
+    get keptLicenses() {
+      return state.flags.keptLicenses;
+    },
+    get hasSynced() {
+      return own.hasSynced;
+    },
     get licenseState() {
       return state.licenseProgress.state;
     },

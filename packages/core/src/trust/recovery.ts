@@ -1,6 +1,7 @@
 /** Shows what a revocation or a new license would do to a cluster's members and operators, before it takes effect. */
 import type { Crypto } from "../crypto/crypto.ts";
 import type { ClusterId, PeerId } from "../identity/id.ts";
+import { withKept } from "../license/kept-licenses.ts";
 import { type License, operatorsOf } from "../license/license.ts";
 import { isTombstone, type SignedRecord } from "../registry/record.ts";
 import { Authority } from "./authority.ts";
@@ -16,7 +17,11 @@ export interface TrustChange {
 /** The parts of a node from which its members and operators follow. */
 interface TrustSource {
   readonly registry: { all(): Iterable<SignedRecord> };
-  readonly cluster: { readonly id: ClusterId; readonly license: License };
+  readonly cluster: {
+    readonly id: ClusterId;
+    readonly license: License;
+    readonly keptLicenses?: readonly License[] | undefined;
+  };
 }
 
 /** Returns the members and operators that the node would have after the change. Does not check the change's signatures. */
@@ -28,7 +33,7 @@ export function authorityAfter(
   const held = [...registry.all()];
   return new Authority({
     cluster: cluster.id,
-    license,
+    license: withKept(license, [cluster.license, ...(cluster.keptLicenses ?? [])]),
     decisions: sortedDecisions([...held.filter(({ kind }) => DECISION_KINDS.has(kind)), ...decisions]),
     left: held.filter((record) => record.kind === "peer" && isTombstone(record)).map(({ owner }) => owner as PeerId),
     isConsented: (record) => isConsented(crypto, record),

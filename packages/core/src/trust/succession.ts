@@ -38,6 +38,8 @@ export type HandOver = {
   readonly cluster_id: ClusterId;
   readonly members: number;
   readonly license: object;
+  /** The licenses that count beside `license`. */
+  readonly kept_licenses?: readonly object[] | undefined;
   readonly license_root: LicenseRoot;
   /** The operators' keys, the revocations, and the admissions and peer records of `from` and `missing`. */
   readonly records: readonly object[];
@@ -64,7 +66,9 @@ export function isClaimValid(crypto: Crypto, claim: SuccessionClaim, { clients, 
 export function isHandOverValid(crypto: Crypto, handOver: HandOver): boolean {
   const { from, cluster_id: id, license_root } = handOver;
   const license = checkLicense(crypto, [license_root], handOver.license);
-  if (!license.ok) return false;
+  const kept = (handOver.kept_licenses ?? []).map((document) => checkLicense(crypto, [license_root], document));
+  const keptLicenses = kept.flatMap((checked) => (checked.ok ? [checked.value] : []));
+  if (!license.ok || keptLicenses.length < kept.length) return false;
   const records: SignedRecord[] = [];
   for (const value of handOver.records) {
     const shaped = checkRecordShape(value);
@@ -73,7 +77,7 @@ export function isHandOverValid(crypto: Crypto, handOver: HandOver): boolean {
   }
   const authority = authorityAfter(
     crypto,
-    { registry: { all: () => records }, cluster: { id, license: license.value } },
+    { registry: { all: () => records }, cluster: { id, license: license.value, keptLicenses } },
     {},
   );
   const key = records.find(({ owner }) => owner === from)?.key;

@@ -15,12 +15,13 @@ export function blockedDevicesOf({ policy, node }: Source): (AnyDevice & { reado
   if (blocked.length === 0) return [];
   const personByKey = new Map(blocked.map((person) => [`${person.peer_id} ${person.id}`, person]));
   const blockedAtById = new Map(policy.blocks.map(({ name, changed_at }) => [name, changed_at]));
-  return node.registry.live(ENROLMENTS).flatMap((record) =>
+  const records = node.registry.live(ENROLMENTS).filter((record) => !policy.isInterrupted(record));
+  return records.flatMap((record) =>
     (peopleIn(record)?.people ?? []).flatMap(({ id, devices }) => {
       const person = personByKey.get(`${record.owner} ${id}`);
       if (person === undefined) return [];
       return devices
-        .filter(({ public_key }) => !policy.revokedKeys.has(public_key))
+        .filter(({ public_key }) => !policy.hasEnded(public_key))
         .map(({ label, public_key, address, enrolled_at }) => ({
           name: enrolledNameOf(id, label),
           peer_id: person.peer_id,

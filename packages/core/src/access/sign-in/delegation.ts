@@ -90,10 +90,16 @@ export function delegatedGroups(delegation: Pick<Delegation, "groups"> | undefin
     : [...new Set([...delegation.groups.map(({ group }) => group), SIGNING_IN_GROUP])];
 }
 
+/** True if the provider says that it has not verified the claim `email`. Some providers send that as text. */
+export function hasUnverifiedEmail(claims: object): boolean {
+  return claimValues(claims, "email_verified").includes("false");
+}
+
 /** Returns the groups for a person with these claims. */
 export function groupsForClaims({ groups }: Pick<Delegation, "groups">, claims: object): string[] {
   const applies = ({ claim, value }: GroupMapping): boolean =>
-    claim === undefined || claimValues(claims, claim).some((one) => one === value);
+    claim === undefined ||
+    (!(claim === "email" && hasUnverifiedEmail(claims)) && claimValues(claims, claim).some((one) => one === value));
   return [...new Set(groups.filter(applies).map(({ group }) => group))];
 }
 

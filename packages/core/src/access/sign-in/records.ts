@@ -16,7 +16,7 @@ import {
   text,
 } from "../../encoding/shape.ts";
 import { utf8FromText } from "../../encoding/utf8.ts";
-import { key32 } from "../../identity/fields.ts";
+import { idOf, key32 } from "../../identity/fields.ts";
 import { nameLike } from "../../readers/name-like.ts";
 import { DELEGATION_LIMITS } from "./delegation.ts";
 
@@ -59,7 +59,7 @@ export function enrolledNameOf(personId: string, label: string): string {
 /** Seconds since 1970. */
 const seconds = integer(0, 2 ** 37);
 
-const deviceShape = object({
+export const deviceShape = object({
   label: matching(isDeviceLabel, "not a label"),
   public_key: key32,
   address: matching((given) => parseAddress(given)?.family === 4, "not an IPv4 address"),
@@ -82,7 +82,12 @@ const personShape = object({
   devices: listOf(deviceShape, DELEGATION_LIMITS.devicesPerPerson),
 });
 
+/** Names the version of the delegation under which a gateway has written a record. */
+export const stampShape = object({ cluster_id: idOf("clu"), version: integer(0) });
+export type DelegationStamp = Shaped<typeof stampShape>;
+
 export const peopleShape = object({
+  delegation: optional(stampShape),
   issuer: text(1, DELEGATION_LIMITS.text),
   people: listOf(personShape, 128),
   /** The files that the devices were given, each without `public_key` and `address`. */

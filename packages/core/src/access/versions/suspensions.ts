@@ -17,6 +17,8 @@ import { authorship, type Versions } from "./versions.ts";
 export interface Suspension {
   /** The expiry that the device has after its resumption. Absent if the device never expires. */
   readonly expires_at?: string | undefined;
+  /** Present for an enrolled device whose person has replaced the suspended key: that key. */
+  readonly former_key?: string | undefined;
   readonly changed_at: string;
   readonly changed_by: ClientId;
 }
@@ -48,4 +50,21 @@ export function suspensionsIn(edits: readonly Edit[], versions: Versions): Map<s
     suspensions.set(key, { expires_at, ...authorship(edit) });
   }
   return suspensions;
+}
+
+/**
+ * Extends the suspensions to the enrolled devices that have the name of a suspended key. A person may replace a key, or add
+ * a deleted device again, at a gateway that has missed the suspension.
+ */
+export function withLaterKeys(
+  suspensions: ReadonlyMap<string, Suspension>,
+  nameOf: (publicKey: string) => string | undefined,
+  devices: readonly { readonly name: string; readonly public_key: string }[],
+): Map<string, Suspension> {
+  const inherited = [...suspensions].flatMap(([former_key, suspension]) => {
+    const name = nameOf(former_key);
+    const device = name === undefined ? undefined : devices.find((one) => one.name === name);
+    return device === undefined ? [] : [[device.public_key, { ...suspension, former_key }] as const];
+  });
+  return new Map([...inherited, ...suspensions]);
 }

@@ -199,7 +199,7 @@ export class Handshakes {
     const shown = checkOwnLicense(this.#state, proof.license);
     if (!shown.ok) return shown.rejection;
     // The license may name the operator that signed the invitation, or revoke another operator.
-    this.#extras?.licensing.adopt(shown.value);
+    this.#extras?.licensing.consider(shown.value);
     // Ignore an invitation from a member, or into this peer's own cluster. The inviter is then a member that this peer
     // may not have heard of, or a guest.
     const isAtHome = this.#state.isMember(theirs.peer_id) || proof.invitation?.cluster_id === this.#state.cluster;
@@ -227,7 +227,7 @@ export class Handshakes {
   ): Rejection | undefined {
     const shown = checkOwnLicense(this.#state, document);
     if (!shown.ok) return shown.rejection;
-    this.#extras?.licensing.adopt(shown.value);
+    this.#extras?.licensing.consider(shown.value);
     const isFirstContact = dial.cause.type === "join" && !this.#state.isMember(theirs.peer_id);
     const admission = admissionOf(this.#state, dial, theirs);
     if (admission !== undefined) this.#extras?.takeover.acceptedBy(admission);

@@ -42,6 +42,8 @@ export interface NodeFlags {
   readonly invited?: readonly PeerId[];
   /** The license's state, which follows its dates with a delay. */
   readonly license?: LicenseProgress;
+  /** Licenses that the current license has missed, and whose operators and revocations still count. */
+  readonly keptLicenses?: readonly License[];
   /** A member's voucher for this peer, while some members have not met it. */
   readonly voucher?: Voucher | undefined;
   /** The proven times that decide when records expire (`agreed`) and when they are erased (`settled`). */

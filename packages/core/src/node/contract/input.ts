@@ -75,6 +75,11 @@ export type Input =
   | { readonly type: "answer"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   /** A license from the operator. The node verifies it. */
   | { readonly type: "license"; readonly document: License }
+  /**
+   * Licenses and decisions that another peer has shown outside a link. The node treats them like gossip: they may be old,
+   * and it ignores those that are invalid.
+   */
+  | { readonly type: "shown"; readonly licenses: readonly License[]; readonly records: readonly SignedRecord[] }
   /** This peer leaves the cluster with a signed record. Leaving is permanent for this id. */
   | { readonly type: "leave" }
   /** Sends heartbeats, asks the linked peers for their hashes, and retries dials now. */

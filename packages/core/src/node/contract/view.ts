@@ -86,6 +86,8 @@ export interface Equivocation {
 export interface ClusterView {
   readonly id: ClusterId;
   readonly license: License;
+  /** Licenses that `license` has missed. Their operators and revocations count as well. */
+  readonly keptLicenses?: readonly License[] | undefined;
   /** The current license state. It follows the dates of the license with a delay. */
   readonly licenseState: LicenseState;
   /** Until when another cluster may take this peer in; absent if it may not. */
@@ -105,6 +107,8 @@ export interface ClusterView {
    * records other members hold.
    */
   readonly writesFrom: Millis;
+  /** True once this peer has received a member's records since its start, or if it started without other members. */
+  readonly hasSynced?: boolean;
   /**
    * The linked members' clocks minus this host's, if they differ by more than 10 minutes. Without a link: how far this host's clock has
    * fallen back. `undefined` while nothing contradicts the clock.

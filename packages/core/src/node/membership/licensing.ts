@@ -5,10 +5,11 @@ import { type Millis, msFromRfc3339 } from "../../base/time.ts";
 import type { JsonValue } from "../../encoding/json.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import type { PeerId } from "../../identity/id.ts";
+import { keptBeside } from "../../license/kept-licenses.ts";
 import { checkLicense, isSuccessor, type License, licenseHash } from "../../license/license.ts";
 import { advanceLicense, type LicenseProgress, licenseStateAt, renewedLicense } from "../../license/license-state.ts";
 import { isTombstone } from "../../registry/record.ts";
-import type { Link } from "../state/link.ts";
+import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
 /**
@@ -29,6 +30,8 @@ const HASHES_REMEMBERED = 64;
 export class Licensing {
   readonly #state: NodeState;
   readonly #askedByHash = new Map<string, Asked>();
+  /** The signatures of the kept licenses that each link has carried. */
+  readonly #sent = new PerLink(() => new Set<string>());
 
   constructor(state: NodeState) {
     this.#state = state;
@@ -83,17 +86,46 @@ export class Licensing {
     this.#state.outbox.send(id, { type: "license_wanted", hash });
   }
 
+  /** Sends the kept licenses to a member that has sent a heartbeat, and so reads them. Heartbeats do not name them. */
+  sendKept(link: Link): void {
+    const sent = this.#sent.of(link);
+    for (const license of this.#state.flags.keptLicenses ?? []) {
+      if (!sent.has(license.signature))
+        this.#state.outbox.send(link.id, { type: "license", document: license as never });
+      sent.add(license.signature);
+    }
+  }
+
   answer({ id }: Link, hash: string): void {
     const { license, licenseHash, outbox } = this.#state;
     if (hash === licenseHash) outbox.send(id, { type: "license", document: license as never });
   }
 
-  /** Adopts a neighbour's license if it is a successor of the current license. Returns true if it was adopted. */
+  /** Adopts or keeps a license from another peer. Returns true if it has an effect. */
   receive(document: JsonValue): boolean {
     const checked = checkOwnLicense(this.#state, document);
     // A document that is not a successor now will never become one.
     if (checked.ok) this.#settle(licenseHash(this.#state.crypto, checked.value));
-    return checked.ok && this.adopt(checked.value);
+    return checked.ok && this.consider(checked.value);
+  }
+
+  /** Adopts a verified license, or keeps it beside the current license. Returns true if it has an effect. */
+  consider(license: License): boolean {
+    if (this.adopt(license)) return true;
+    const isKept = this.#keep(license);
+    if (isKept) this.#state.outbox.notify({ type: "license_changed", license: this.#state.license });
+    return isKept;
+  }
+
+  /** Returns true if the kept licenses have changed. */
+  #keep(candidate: License): boolean {
+    const { license, flags, links } = this.#state;
+    const before = flags.keptLicenses ?? [];
+    const kept = keptBeside(license, [...before, candidate]);
+    if (kept.length === before.length && kept.every((one, at) => one.signature === before[at]?.signature)) return false;
+    this.#state.setKeptLicenses(kept);
+    for (const link of links.inUse()) if (link.heartbeat && this.#state.isMember(link.peer)) this.sendKept(link);
+    return true;
   }
 
   /**
@@ -101,9 +133,10 @@ export class Licensing {
    * can go back at once, but does not advance here.
    */
   adopt(license: License): boolean {
-    const { licenseProgress, now, outbox } = this.#state;
-    if (!isSuccessor(this.#state.license, license)) return false;
+    const { license: replaced, licenseProgress, now, outbox } = this.#state;
+    if (!isSuccessor(replaced, license)) return false;
     this.#state.setLicense(license);
+    this.#keep(replaced);
     outbox.keepLicense(license);
     outbox.notify({ type: "license_changed", license });
     this.#setProgress(renewedLicense(licenseProgress, licenseStateAt(license, now.wall)));

@@ -63,6 +63,10 @@ export class OwnRecords {
     return this.#writesFrom === 0 ? 0 : this.#state.wallTimeOf(this.#writesFrom);
   }
 
+  get hasSynced(): boolean {
+    return this.#sync === "done";
+  }
+
   write(kind: string, id: string, body: JsonObject, { by, batch }: Authored = {}): Result<SignedRecord> {
     const { kinds, registry, self, cluster } = this.#state;
     const definition = kinds.get(kind);

@@ -6,6 +6,7 @@ import { base64urlFromBytes } from "../../encoding/base64url.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import type { ClusterId, CustomerId, OperatorKeyId, OwnerId, PeerId } from "../../identity/id.ts";
 import type { Identity } from "../../identity/identity.ts";
+import { withKept } from "../../license/kept-licenses.ts";
 import { checkLicense, type License, type LicenseRoot, licenseHash } from "../../license/license.ts";
 import { type LicenseProgress, licenseStateAt } from "../../license/license-state.ts";
 import { type KindTable, UNKNOWN_KINDS } from "../../registry/kind.ts";
@@ -205,7 +206,7 @@ export class NodeState {
     const leases = this.kinds.has("lease") ? this.registry.live("lease") : [];
     return new Authority({
       cluster,
-      license,
+      license: withKept(license, this.flags.keptLicenses),
       decisions: sortedDecisions([...decisions, ...leases.map(admissionIn)]),
       left,
       closedKeys: new Set(this.flags.closedKeys),
@@ -282,6 +283,12 @@ export class NodeState {
   setLicense(license: License): void {
     this.license = frozenCopy(license);
     this.licenseHash = licenseHash(this.crypto, license);
+    this.#authority = undefined;
+    this.trustChanged();
+  }
+
+  setKeptLicenses(keptLicenses: readonly License[]): void {
+    this.setFlags({ keptLicenses });
     this.#authority = undefined;
     this.trustChanged();
   }

@@ -107,6 +107,23 @@ describe("an enrolled device", () => {
     expect(openPorts(policyWith([withPeople([anna])], decisions))).toEqual([]);
   });
 
+  it.each([
+    ["deleted", undefined],
+    ["without its gateway", { ...TERMS, gateways: [{ ...TERMS.gateways[0], peer_id: HQ }] }],
+    ["with another issuer", { ...TERMS, issuer: "https://other.example" }],
+  ])("does not return if the delegation was %s while its gateway was off", (_, between) => {
+    const sign = (value: object | undefined, at: number) =>
+      signPolicy(by(alice.operator, network.now + at), DELEGATION, value);
+    const policy = [sign(TERMS, 1), sign(between, 2), sign(TERMS, 3)];
+    const devicesUnder = (at: number) => {
+      const delegation = { cluster_id: alice.node.cluster.id, version: policy[at]?.version };
+      const people = published("0", { issuer: ISSUER, delegation, people: [anna], files: [] });
+      const live = (kind: string) => [...({ policy, [ENROLMENTS]: [people] }[kind] ?? [])] as LiveRecord[];
+      return new Policy({ registry: { live }, cluster: alice.node.cluster }, NOW).allDevices.length;
+    };
+    expect([devicesUnder(0), devicesUnder(2)]).toEqual([0, 1]);
+  });
+
   it("may be named in a rule by an empty group, or without a lease", () => {
     const { access, rules } = policyWith([withPeople([{ ...anna, until: 0 }])]);
     const gateways = () => ({ name: "", needsProxy: false, links: [], faults: [] });
