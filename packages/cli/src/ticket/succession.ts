@@ -14,7 +14,7 @@ import {
   replacePeer,
   rfc3339FromMs,
 } from "@arctic/core";
-import { signObject } from "@arctic/core/internal";
+import { predecessorsAfter, signObject, withKept } from "@arctic/core/internal";
 import { isAgent, reasonForReplacing } from "@arctic/planner";
 import { unlessUnavailable } from "../access/observe.ts";
 import type { KnownCluster } from "../config/config.ts";
@@ -103,7 +103,8 @@ export async function joinAsSuccessor(
     rootKey ? preparedOperator(configPath) : (currentCluster(readConfig(configPath)) as KnownCluster),
   );
   const held = handOver.license as License;
-  const license = rootKey === undefined ? held : withOperator(held, operator, rootKey);
+  const license =
+    rootKey === undefined ? held : withOperator(withKept(held, handOver.kept_licenses as License[]), operator, rootKey);
   const by = { crypto: nobleCrypto, operator, customerId: license.customer_id, now: Date.now() };
   const name = nameIn(handOver, missing);
   // Without a free seat, the revocation cannot wait.
@@ -205,6 +206,7 @@ function withOperator(held: License, { clientId, publicKey }: OperatorKey, rootK
   return signLicense(rootKey, {
     ...terms,
     ...operatorOf(held, operatorKeyText({ client_id: clientId, public_key: base64urlFromBytes(publicKey) })),
+    renews: predecessorsAfter(held),
     issued_at: rfc3339FromMs(Math.max(Date.now(), Date.parse(held.issued_at) + 1_000)),
   });
 }

@@ -3,7 +3,7 @@ import type { MemberAddress, MergeFacts } from "@arctic/client/schema";
 import type { License } from "@arctic/core";
 import { admitPeer, bytesFromBase64url, type SignedRecord, ulidOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
-import { isSignedWith } from "@arctic/core/internal";
+import { isSignedWith, withKept } from "@arctic/core/internal";
 import { batchFrom } from "@arctic/planner";
 import { parseHostPort } from "../../base/transport/address.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -99,7 +99,7 @@ function factsOf({ policy, node }: LocalPeer): MergeFacts {
     batchFrom((policy.recordOf(subject) as { readonly batch?: unknown } | undefined)?.batch)?.command ===
     "cluster merge";
   const files = policy.devices.map((device) => [device.name, issuedFileOf(policy, device)]);
-  const { operator, former_operators = [] } = node.cluster.license;
+  const { operator, former_operators = [] } = withKept(node.cluster.license, node.cluster.keptLicenses);
   const licensed = new Set<string | undefined>([operator, ...former_operators].map((one) => one?.client_id));
   return {
     issued_files: Object.fromEntries(files.filter(([, file]) => file !== undefined)),

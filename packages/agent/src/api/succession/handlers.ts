@@ -1,14 +1,14 @@
 /** The new host's side of a succession: it shows its claim, and collects the members' hand-overs for the operator's command. */
 
-import type { BodyOf, HandOver, SuccessionClaim } from "@arctic/client/schema";
+import type { BodyOf, HandOver, SuccessionClaim, SuccessorAdmission } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
-import { isHandOverValid } from "@arctic/core/internal";
+import { isHandOverValid, isSignedWith } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 import type { ApiContext, Handlers } from "../resources/context.ts";
 import { reply } from "../resources/context.ts";
 import { licenseRootOf } from "../tickets/hosts.ts";
-import { membershipRecords } from "./search.ts";
+import { licensesOf, membershipRecords, passToCore } from "./search.ts";
 
 /** A claim before the host has joined. It lives in memory, while the command keeps repeating it. */
 interface Waiting extends BodyOf<"claimSuccession"> {
@@ -26,7 +26,7 @@ function waitingAt(context: ApiContext): Waiting | undefined {
   return waiting !== undefined && context.clock.elapsedMs() < waiting.endsAtMs ? waiting : undefined;
 }
 
-export const successionHandlers: Pick<Handlers, "claimSuccession" | "getSuccession" | "handOver"> = {
+export const successionHandlers: Pick<Handlers, "claimSuccession" | "getSuccession" | "handOver" | "askSuccessor"> = {
   claimSuccession: ({ context, body }) => {
     if (context.peer() !== undefined)
       throw new Problem("ALREADY_BOOTSTRAPPED", "this host is a peer already, so it cannot become a successor");
@@ -52,10 +52,26 @@ export const successionHandlers: Pick<Handlers, "claimSuccession" | "getSuccessi
       throw new Problem("NOT_FOUND", "this host waits for no such hand-over");
     if (waiting !== undefined && waiting.handOvers.size < MAX_HAND_OVERS) waiting.handOvers.set(body.from, body);
     if (peer === undefined) return reply({});
-    const records = membershipRecords(peer, [peer.identity.peerId]).filter(({ kind }) => kind !== "peer");
-    return reply({ joined: { license: { ...peer.node.cluster.license }, records } });
+    passToCore(peer, body);
+    return reply({ joined: admissionOf(peer) });
+  },
+  askSuccessor: ({ context, body }) => {
+    const peer = context.peer();
+    const key = peer?.node.peers.isMember(body.from)
+      ? peer.node.registry.get("peer", body.from, body.from)?.key
+      : undefined;
+    // The fingerprint keeps a stranger at the old address from passing a member's question on.
+    const isForThisHost = body.tls_fingerprint === peer?.metadata.succession?.tls_fingerprint;
+    if (peer === undefined || !isForThisHost || !isSignedWith(context.crypto, "succession-question", key, body))
+      throw new Problem("NOT_FOUND", "this host waits for no such question");
+    return reply({ joined: admissionOf(peer) });
   },
 };
+
+function admissionOf(peer: LocalPeer): SuccessorAdmission {
+  const records = membershipRecords(peer, [peer.identity.peerId]).filter(({ kind }) => kind !== "peer");
+  return { ...licensesOf(peer), records };
+}
 
 function expectationOf(peer: LocalPeer, claim: SuccessionClaim): BodyOf<"claimSuccession"> {
   return { claim, cluster_id: peer.node.cluster.id, root_key: licenseRootOf(peer).public_key };

@@ -1,7 +1,16 @@
 /** A member's side of a succession: while a relay or a peer that it used to dial is gone, it asks who answers at that peer's addresses. */
-import { type Client, createClient, fetchTlsFingerprint } from "@arctic/client";
-import type { HandOver } from "@arctic/client/schema";
-import type { Crypto, JsonObject, License, LiveRecord, PeerId, PeerView, SignedRecord } from "@arctic/core";
+import { createClient, fetchTlsFingerprint } from "@arctic/client";
+import type { BodyOf, HandOver, SuccessorAdmission } from "@arctic/client/schema";
+import type {
+  Crypto,
+  JsonObject,
+  License,
+  LiveRecord,
+  OperatorKeyId,
+  PeerId,
+  PeerView,
+  SignedRecord,
+} from "@arctic/core";
 import { bytesFromBase64url } from "@arctic/core";
 import { isClaimValid, signObject } from "@arctic/core/internal";
 import type { Log } from "../../base/host/log.ts";
@@ -49,7 +58,7 @@ function missingPeers(peer: LocalPeer): PeerView[] {
   return all.filter((view) => isDialable(view) && (isDown(view) || (isAlone && view.standing === "revoked")));
 }
 
-/** Sends nothing about the cluster before it has verified a claim. Returns the successor once it is linked. */
+/** Sends nothing but this peer's id before it has verified a claim. Returns the successor once it is linked. */
 async function meet(peer: LocalPeer, crypto: Crypto, missing: PeerId, address: string): Promise<PeerId | undefined> {
   const url = `https://${address}`;
   const fingerprint = await fetchTlsFingerprint(url, ANSWER_LIMIT_MS);
@@ -68,8 +77,14 @@ async function meet(peer: LocalPeer, crypto: Crypto, missing: PeerId, address: s
     if (!peers.isMember(claim.peer_id)) {
       const standingOf = (id: PeerId) => peers.get(id)?.standing;
       const judge = { clients: cluster.clients, rootKey: licenseRootOf(peer).public_key, standingOf };
-      if (!isClaimValid(crypto, claim, judge)) throw new Error("no operator of this cluster has signed its claim");
-      await handOver(peer, crypto, client, { to: claim.peer_id, missing, address });
+      const isValid = isClaimValid(crypto, claim, judge);
+      // The claim's key may be newer than this peer's records. The successor's admission then shows who has made it.
+      if (!isValid && (claim.key_id === undefined || cluster.clients.key(claim.key_id as OperatorKeyId) !== undefined))
+        throw new Error("no operator of this cluster has signed its claim");
+      const { joined } = isValid
+        ? await client.handOver(handOverOf(peer, crypto, { to: claim.peer_id, missing, address }))
+        : await client.askSuccessor(questionOf(peer, crypto, fingerprint));
+      if (joined !== undefined) passToCore(peer, joined, joined.records as unknown as SignedRecord[]);
     }
     if (!peer.node.peers.isMember(claim.peer_id)) return undefined;
     const outcome = await peer.join(address, bytesFromBase64url(claim.public_key), undefined);
@@ -79,30 +94,38 @@ async function meet(peer: LocalPeer, crypto: Crypto, missing: PeerId, address: s
   }
 }
 
-async function handOver(
-  peer: LocalPeer,
-  crypto: Crypto,
-  client: Client,
-  ends: Pick<HandOver, "to" | "missing" | "address">,
-): Promise<void> {
+function handOverOf(peer: LocalPeer, crypto: Crypto, ends: Pick<HandOver, "to" | "missing" | "address">): HandOver {
   const { identity, node } = peer;
   const unsigned = {
     ...ends,
     from: identity.peerId,
     cluster_id: node.cluster.id,
     members: peer.otherMembers().length + 1,
-    license: node.cluster.license,
+    ...licensesOf(peer),
     license_root: licenseRootOf(peer),
     records: membershipRecords(peer, [identity.peerId, ends.missing]),
   };
-  const signed = signObject(crypto, "hand-over", identity.secretKey, unsigned as unknown as JsonObject);
-  const { joined } = await client.handOver(signed as HandOver);
-  if (joined === undefined) return;
-  // Core verifies each document, and refuses a license or a decision that is outdated here.
-  peer.feed({ type: "license", document: joined.license as License });
-  const decisions = joined.records as unknown as SignedRecord[];
-  for (const record of decisions.filter(({ id }) => id === ends.missing || id === ends.to))
-    peer.feed({ type: "decide", records: [record] });
+  return signObject(crypto, "hand-over", identity.secretKey, unsigned as unknown as JsonObject) as HandOver;
+}
+
+function questionOf({ identity }: LocalPeer, crypto: Crypto, tls_fingerprint: string): BodyOf<"askSuccessor"> {
+  return signObject(crypto, "succession-question", identity.secretKey, { from: identity.peerId, tls_fingerprint });
+}
+
+type Licenses = Pick<SuccessorAdmission, "license" | "kept_licenses">;
+
+export function licensesOf({ node: { cluster } }: LocalPeer): Licenses {
+  const kept_licenses = cluster.keptLicenses?.map((license) => ({ ...license })) ?? [];
+  return { license: { ...cluster.license }, ...(kept_licenses.length > 0 && { kept_licenses }) };
+}
+
+/** Passes another host's licenses and decisions to core, which verifies each. */
+export function passToCore(
+  peer: LocalPeer,
+  { license, kept_licenses = [] }: Licenses,
+  records: SignedRecord[] = [],
+): void {
+  peer.feed({ type: "shown", licenses: [license, ...kept_licenses] as License[], records });
 }
 
 /** Returns the records that show who the operators are, and that these peers are members. */

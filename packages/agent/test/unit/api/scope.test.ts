@@ -33,6 +33,7 @@ describe("the access table", () => {
       "redeemSharedTicket",
       "getSuccession",
       "handOver",
+      "askSuccessor",
       "redeemLogin",
     ]);
   });

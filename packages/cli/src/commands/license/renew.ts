@@ -1,4 +1,5 @@
 import { isId, type License, msFromRfc3339, rfc3339FromMs } from "@arctic/core";
+import { predecessorsAfter } from "@arctic/core/internal";
 import * as Flags from "@oclif/core/flags";
 import { instantFlag } from "../../flags/time-flag.ts";
 import { usageFailure } from "../../host/failure.ts";
@@ -81,6 +82,7 @@ export default class LicenseRenew extends BaseCommand {
       ...terms,
       ...(ends.length === 0 ? {} : { ends }),
       ...operatorOf(old, flags["operator-key"]),
+      renews: predecessorsAfter(old),
       issued_at: rfc3339FromMs(now),
       expires_at: expiryFrom(flags.expires, now),
       max_nodes: flags["max-nodes"] ?? old.max_nodes,

@@ -138,3 +138,12 @@ test("the license key replaces a revoked host, the command can be repeated, and 
   await start("oslo");
   await expect.poll(() => json(`networks get hq ${on("oslo")}`), PATIENT).toMatchObject({ peer_ids: [peer_id] });
 });
+
+test("a member that has missed the successor's credential follows the successor", async () => {
+  await agents.get("new")?.stop();
+  await start("newer", portOf("new"));
+  const { peer_id } = await json(`peers replace hq ${on("newer")} --config ${at("new.yaml")} --yes`);
+  agents.delete("north");
+  await start("north");
+  await expect.poll(() => json(`networks get hq ${on("north")}`), PATIENT).toMatchObject({ peer_ids: [peer_id] });
+});
