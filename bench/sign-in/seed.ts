@@ -44,7 +44,7 @@ export function seedPeople(
     return { id, name: `${subject}@example.com`, groups: ["staff"], until: undefined, devices: [device] };
   });
 
-  const bodies = layOut(rosterFrom([], issuer), new Map(entries.map((entry) => [entry.id, entry])), issuer);
+  const bodies = layOut(rosterFrom([], issuer), new Map(entries.map((entry) => [entry.id, entry])), { issuer });
   if (bodies === undefined) throw new Error(`${count} people do not fit into one gateway's records`);
   const identity = stolenPeerKey(stateDir, peerId);
   const signed = (id: string, body: JsonObject) => recordOf(identity, ENROLMENTS, id, body, now * 1024, customerId);

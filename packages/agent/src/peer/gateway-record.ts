@@ -1,7 +1,7 @@
 /** The record in which a host tells all peers what its data plane knows about its site. */
 import { isTombstone, type KindDefinition, type PeerId } from "@arctic/core";
 import { capabilitiesOf, SESSION_CLAIMS } from "@arctic/core/access";
-import { ENROLMENT_RECORDS, ENROLMENTS } from "@arctic/core/internal";
+import { DEVICE_LOG, DEVICE_LOG_RECORDS, ENROLMENT_RECORDS, ENROLMENTS } from "@arctic/core/internal";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane";
 import type * as z from "zod";
 import { GATEWAY_REPORT } from "../gateway/names/gateway-hosts.ts";
@@ -28,6 +28,15 @@ export const REPORT_KINDS: readonly KindDefinition[] = [
     ...stateReportKind,
     name: ENROLMENTS,
     limitPerOwner: ENROLMENT_RECORDS + 1,
+    checkId: () => undefined,
+    checkBody: () => undefined,
+  },
+  {
+    ...stateReportKind,
+    name: DEVICE_LOG,
+    retention: "durable",
+    // A restored gateway does not know all its records at once, so it may exceed its own limit.
+    limitPerOwner: DEVICE_LOG_RECORDS + 64,
     checkId: () => undefined,
     checkBody: () => undefined,
   },

@@ -78,9 +78,10 @@ function enrolledDevicesIn({ node, policy }: LocalPeer, state: State, now: numbe
   );
   const restrictions = {
     isBlocked: (id: string) => blocked.has(id),
-    isKeyTaken: (key: string) => keys.has(key) || policy.revokedKeys.has(key),
+    isKeyTaken: (key: string) => keys.has(key) || policy.hasEnded(key),
   };
-  return enrolmentsFrom(node.registry.live(ENROLMENTS), delegationFrom(terms), restrictions, now).devices;
+  const records = node.registry.live(ENROLMENTS).filter((record) => !policy.isInterrupted(record));
+  return enrolmentsFrom(records, delegationFrom(terms), restrictions, now).devices;
 }
 
 function outdatedFilesIn(

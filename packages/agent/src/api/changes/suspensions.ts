@@ -68,7 +68,8 @@ export function planSuspensions(
     const stored = policy.suspensions.get(public_key);
     if (value === null && stored === undefined && device?.expires_at !== SUSPENDED_EXPIRY)
       throw new Problem("CONFLICT", `the device ${name} is not suspended`);
-    if (device === undefined || device.person !== undefined) return { change, facts: { public_key } };
+    if (device === undefined || device.person !== undefined)
+      return { change, facts: { public_key: stored?.former_key ?? public_key } };
     const after = { ...device, expires_at: (stored ?? device).expires_at };
     const suspension = suspensionAfter(scene, device, after, value !== null);
     const signed = fieldsOf(POLICY_FIELDS.device, after) as DeviceInput;

@@ -39,8 +39,9 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
 
 /** Removes the notice that a restore has left on this peer. */
 function dismissLostRemovals(peer: LocalPeer): undefined {
-  const { removals_lost_since, ...rest } = peer.metadata;
-  if (removals_lost_since === undefined) throw new Problem("NOT_FOUND", "this peer reports no lost removals");
+  const { removals_lost_since, awaits_member, ...rest } = peer.metadata;
+  if (removals_lost_since === undefined && awaits_member === undefined)
+    throw new Problem("NOT_FOUND", "this peer reports no lost removals");
   peer.storeMetadata(rest);
 }
 

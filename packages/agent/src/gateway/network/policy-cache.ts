@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ClusterNode, LiveRecord } from "@arctic/core";
 import type { GatewayHost } from "@arctic/core/access";
 import { Policy, SESSION_CLAIMS } from "@arctic/core/access";
-import { ENROLMENTS } from "@arctic/core/internal";
+import { DEVICE_LOG, ENROLMENTS } from "@arctic/core/internal";
 import type { PolicyLists } from "@arctic/planner";
 import { gatewayHostsOf } from "../names/gateway-hosts.ts";
 import type { PlanSource } from "./plan-from-registry.ts";
@@ -32,6 +32,7 @@ export function policyOf(node: ClusterNode, now = 0): Policy {
     ...node.registry.live("policy"),
     ...node.registry.live(SESSION_CLAIMS),
     ...node.registry.live(ENROLMENTS),
+    ...node.registry.live(DEVICE_LOG),
   ];
   const isSame = cached?.records.length === records.length && cached.records.every((one, at) => one === records[at]);
   const hosts = gatewayHostsOf(node);

@@ -1,11 +1,12 @@
 import type { JsonObject, LiveRecord, Millis, PeerId } from "@arctic/core";
 import type { Delegation } from "@arctic/core/access";
 import type { Fault } from "@arctic/core/faults";
-import { COMMON_LEASE_ID, DELEGATION_LIMITS, ENROLMENTS } from "@arctic/core/internal";
+import { COMMON_LEASE_ID, DELEGATION_LIMITS, ENROLMENTS, peopleIn } from "@arctic/core/internal";
 import type { Log } from "../../base/host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Identity } from "../provider/claims.ts";
 import { Refusal } from "../refusal.ts";
+import { DeviceLog } from "./device-log.ts";
 import { ageEndOf, isRefused, isRenewed, planLeases, RETRY_REFUSED_MS, type Renewal } from "./leases.ts";
 import { lockOutFaults } from "./lock-outs.ts";
 import { type Entry, LATEST_TIME, layOut, type Roster, rosterFrom } from "./roster.ts";
@@ -31,6 +32,7 @@ export function withdrawEverybody(peer: LocalPeer): void {
  * A method that writes throws if the disk fails, and throws Refusal if the records are full.
  */
 export class Directory {
+  readonly deviceLog: DeviceLog;
   readonly #parts: DirectoryParts;
   /** The overruled people whom the provider has renewed since the last {@link publish}. */
   readonly #reconfirmed = new Set<string>();
@@ -38,6 +40,7 @@ export class Directory {
 
   constructor(parts: DirectoryParts) {
     this.#parts = parts;
+    this.deviceLog = new DeviceLog(parts.peer);
   }
 
   get roster(): Roster {
@@ -89,6 +92,18 @@ export class Directory {
     this.publish(...entries);
     log.info("sign_in.people_adopted", { from, people: adopted.length });
     return adopted.flatMap(({ devices }) => devices).length;
+  }
+
+  /** Returns the devices to their people that the log has and the records lack, because a restored disk has overwritten them. */
+  recover(): void {
+    const { log } = this.#parts;
+    for (const { person: id, device } of this.deviceLog.recent()) {
+      const entry = this.roster.entryById.get(id) ?? { id, name: id, groups: [], until: 0, devices: [] };
+      const hasRoom = entry.devices.length < DELEGATION_LIMITS.devicesPerPerson;
+      if (!hasRoom || entry.devices.some(({ label }) => label === device.label)) continue;
+      this.publish({ ...entry, devices: [...entry.devices, { ...device, file: undefined }] });
+      log.info("sign_in.device_recovered", { person: id, label: device.label });
+    }
   }
 
   renewalOf(id: string): Renewal | undefined {
@@ -170,7 +185,7 @@ export class Directory {
     const { peer, store, delegation, hasSession } = this.#parts;
     const { issuer, lease_seconds, max_age_seconds } = delegation();
     const { roster } = this;
-    const { revokedKeys } = peer.policy;
+    const { policy } = peer;
     const now = peer.clock.now();
     const entryById = new Map(roster.entryById);
     for (const entry of edited) entryById.set(entry.id, entry);
@@ -181,7 +196,7 @@ export class Directory {
     const changes = new Map<string, Entry | undefined>();
     for (const [id, entry] of entryById) {
       const until = untilById.get(id);
-      const devices = entry.devices.filter(({ public_key }) => !revokedKeys.has(public_key));
+      const devices = entry.devices.filter(({ public_key }) => !policy.hasEnded(public_key));
       const isNeeded =
         devices.length > 0 || (until ?? common) * 1000 > now || hasSession(id) || hasDeviceIn(others, id);
       const renewal = store.renewals.get(id);
@@ -192,7 +207,10 @@ export class Directory {
       else if (entry !== roster.entryById.get(id) || until !== entry.until || devices.length < entry.devices.length)
         changes.set(id, { ...entry, until, devices });
     }
-    const bodies = layOut(roster, changes, issuer);
+    const bodies = layOut(roster, changes, {
+      issuer,
+      ...(policy.delegationStamp && { delegation: policy.delegationStamp }),
+    });
     if (bodies === undefined) throw new Refusal("gateway_full", "the gateway's records are full: add a gateway");
     // People leave the common lease before it advances.
     for (const [id, body] of bodies) write(peer, id, body);
@@ -210,11 +228,22 @@ export class Directory {
   }
 
   #rosterOf(gateway: PeerId): Roster {
-    const records = recordsOf(this.#parts.peer, gateway);
+    const { peer, delegation } = this.#parts;
+    const { policy } = peer;
+    const held = recordsOf(peer, gateway);
+    const records = held.filter((record) => !policy.isInterrupted(record));
     const cached = this.#cachedByGateway.get(gateway);
     if (cached?.records.length === records.length && records.every((one, at) => one === cached.records[at]))
       return cached.roster;
-    const roster = rosterFrom(records, this.#parts.delegation().issuer);
+    const counted = rosterFrom(records, delegation().issuer);
+    // A record is written again if it was interrupted, or if it lacks the stamp that shows an interruption.
+    const isStamped = (record: LiveRecord) => peopleIn(record)?.delegation?.cluster_id === peer.node.cluster.id;
+    const stale = held.filter((one) => peopleIn(one) !== undefined && !(records.includes(one) && isStamped(one)));
+    const roster = {
+      ...counted,
+      idsByRecord: new Map([...stale.map(({ id }): [string, string[]] => [id, []]), ...counted.idsByRecord]),
+      outdated: [...counted.outdated, ...stale.map(({ id }) => id)],
+    };
     this.#cachedByGateway.set(gateway, { records, roster });
     return roster;
   }

@@ -12,7 +12,7 @@ import { Refusal } from "../refusal.ts";
 export function checkNewKey(peer: LocalPeer, key: unknown): asserts key is string {
   if (typeof key !== "string" || !/^[\w-]{42}[AEIMQUYcgkosw048]$/.test(key) || hasSmallOrder(key))
     throw new Refusal("key_invalid", "the public key is not an X25519 key in base64url");
-  if (peer.policy.revokedKeys.has(key)) throw new Refusal("key_taken", `the key ${key} is revoked`);
+  if (peer.policy.hasEnded(key)) throw new Refusal("key_taken", `the key ${key} is revoked`);
   const gateways = [peer.identity, ...peer.otherMembers()].flatMap(
     ({ peerId }) => deviceServiceOf(peer.bodyOf(peerId)) ?? [],
   );

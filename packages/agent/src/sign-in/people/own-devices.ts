@@ -77,6 +77,7 @@ export class OwnDevices {
   reissue(label: string, key: unknown): PageFile {
     this.#checkLease();
     const device = this.#find(label);
+    if (this.#isSuspended(device)) throw new Refusal("device_suspended", `the device ${label} is suspended`);
     if (key !== undefined && key !== device.public_key) checkNewKey(this.#peer, key);
     const keepsAddress = isInRange(device.address, this.#delegation) && typeof this.#inForce(device) !== "string";
     const address = keepsAddress ? device.address : newAddress(this.#peer, this.#delegation);
@@ -85,6 +86,7 @@ export class OwnDevices {
 
   delete(label: string): void {
     const device = this.#find(label);
+    this.#directory.deviceLog.append(this.#entry.id, { ended: device });
     this.#directory.publish({ ...this.#entry, devices: this.#entry.devices.filter((one) => one !== device) });
   }
 
@@ -93,6 +95,10 @@ export class OwnDevices {
     this.#put(device);
     const found = this.#inForce(device);
     const files = this.#files();
+    if (this.#isSuspended(device)) {
+      this.#directory.publish(this.#entry);
+      throw new Refusal("device_suspended", `the deleted device ${device.label} was suspended`);
+    }
     const tunnel = typeof found === "string" ? undefined : files.tunnelOf(found);
     if (typeof found === "string" || tunnel === undefined) {
       this.#directory.publish(this.#entry);
@@ -100,6 +106,8 @@ export class OwnDevices {
         ? new Refusal("device_unusable", `the device ${device.label} would have no effect: ${found}`)
         : new Refusal("gateway_unavailable", "this gateway serves no devices: check its data plane with arctic doctor");
     }
+    const ended = this.#entry.devices.find((one) => one.label === device.label && one.public_key !== device.public_key);
+    this.#directory.deviceLog.append(this.#entry.id, { added: device, ended });
     const issued = issuedFileOf({ name: found.name, public_key: found.public_key, address: found.address, tunnel });
     const { public_key: _key, address: _address, ...file } = issued;
     const isRecorded = this.#record(device, jsonFromBody(file));
@@ -128,6 +136,8 @@ export class OwnDevices {
   }
 
   #describe(device: OwnDevice, files: DeviceFiles): PageDevice {
+    if (this.#isSuspended(device))
+      return { ...this.#factsOf(device), file_state: "unusable", reasons: ["an administrator has suspended it"] };
     const found = this.#inForce(device);
     const status = typeof found === "string" ? undefined : files.statusOf(found);
     const problem = typeof found === "string" ? found : "its gateway serves no devices at present";
@@ -174,6 +184,10 @@ export class OwnDevices {
     const device = this.#entry.devices.find((one) => one.label === label);
     if (device === undefined) throw new Refusal("device_unknown", "the person has no device with this label");
     return device;
+  }
+
+  #isSuspended({ public_key }: OwnDevice): boolean {
+    return this.#peer.policy.suspensions.has(public_key);
   }
 
   #checkLease(): void {

@@ -1,6 +1,12 @@
 /** Reads a gateway's people from its records, and spreads changed people over the records again. Pure. */
 import { canonicalJson, type JsonObject, type LiveRecord } from "@arctic/core";
-import { COMMON_LEASE_ID, ENROLMENT_RECORDS, type PeopleBody, peopleIn } from "@arctic/core/internal";
+import {
+  COMMON_LEASE_ID,
+  type DelegationStamp,
+  ENROLMENT_RECORDS,
+  type PeopleBody,
+  peopleIn,
+} from "@arctic/core/internal";
 import { memoized } from "../../gateway/devices/memoized.ts";
 
 export interface OwnDevice {
@@ -29,14 +35,17 @@ export interface Roster {
   readonly entryById: ReadonlyMap<string, Entry>;
   /** The ids of the people in each record. */
   readonly idsByRecord: ReadonlyMap<string, readonly string[]>;
-  /** The records with content that does not count: a person's second entry, or the people of another issuer. */
+  /** The records with content that does not count: a person's second entry, or people who have ended. */
   readonly outdated: readonly string[];
   /** The end of the common lease, in seconds. */
   readonly common: number;
 }
 
+/** The fields of a record that come from the delegation. */
+type Terms = { readonly issuer: string; readonly delegation?: DelegationStamp };
+
 /** A record has 8 kB, including its owner, version and signature. */
-const MAX_BODY_BYTES = 7_600;
+export const MAX_BODY_BYTES = 7_600;
 /** Each person has room for the fields of a refusal, so that the end of a lease always fits. */
 export const LATEST_TIME = 2 ** 37;
 const RECORD_IDS = Array.from({ length: ENROLMENT_RECORDS }, (_, index) => String(index));
@@ -82,7 +91,7 @@ function entriesIn({ people, files }: PeopleBody): Entry[] {
 export function layOut(
   roster: Roster,
   changes: ReadonlyMap<string, Entry | undefined>,
-  issuer: string,
+  terms: Terms,
 ): [id: string, body: JsonObject][] | undefined {
   const entryOf = (id: string): Entry | undefined => (changes.has(id) ? changes.get(id) : roster.entryById.get(id));
   const heldIn = (record: string): Entry[] => (roster.idsByRecord.get(record) ?? []).flatMap((id) => entryOf(id) ?? []);
@@ -91,7 +100,7 @@ export function layOut(
   for (const [record, ids] of roster.idsByRecord) {
     if (!roster.outdated.includes(record) && !ids.some((id) => changes.has(id))) continue;
     const entries = heldIn(record);
-    while (!fits(entries, issuer))
+    while (!fits(entries, terms))
       homeless.push(
         ...entries.splice(
           entries.findLastIndex(({ id }) => changes.has(id)),
@@ -103,21 +112,21 @@ export function layOut(
   const targets = new Set<string>();
   for (const entry of homeless) {
     const withEntry = (record: string): Entry[] => [...(next.get(record) ?? heldIn(record)), entry];
-    const target = RECORD_IDS.find((record) => fits(withEntry(record), issuer));
+    const target = RECORD_IDS.find((record) => fits(withEntry(record), terms));
     if (target === undefined) return undefined;
     next.set(target, withEntry(target));
     targets.add(target);
   }
-  return [...new Set([...targets, ...next.keys()])].map((record) => [record, bodyOf(next.get(record) ?? [], issuer)]);
+  return [...new Set([...targets, ...next.keys()])].map((record) => [record, bodyOf(next.get(record) ?? [], terms)]);
 }
 
-function fits(entries: readonly Entry[], issuer: string): boolean {
+function fits(entries: readonly Entry[], terms: Terms): boolean {
   const longest = entries.map((entry) => ({ ...entry, until: LATEST_TIME, decided_at: LATEST_TIME, is_refused: true }));
-  return Buffer.byteLength(JSON.stringify(bodyOf(longest, issuer))) <= MAX_BODY_BYTES;
+  return Buffer.byteLength(JSON.stringify(bodyOf(longest, terms))) <= MAX_BODY_BYTES;
 }
 
 /** A record without people has an empty body, because a deleted record could never be written again. */
-function bodyOf(entries: readonly Entry[], issuer: string): JsonObject {
+function bodyOf(entries: readonly Entry[], terms: Terms): JsonObject {
   if (entries.length === 0) return {};
   const files: JsonObject[] = [];
   const indexOfText = memoized((text: string) => files.push(JSON.parse(text)) - 1);
@@ -131,5 +140,5 @@ function bodyOf(entries: readonly Entry[], issuer: string): JsonObject {
     ...(is_refused && { is_refused }),
     devices: devices.map(({ file, ...device }) => ({ ...device, ...(file && { file: indexOf(file) }) })),
   }));
-  return { issuer, people, files };
+  return { ...terms, people, files };
 }

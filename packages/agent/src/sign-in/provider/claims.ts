@@ -1,7 +1,7 @@
 /** What a gateway asks of a provider, and what it concludes from the claims that it gets. Pure. */
 import type { Millis } from "@arctic/core";
 import type { Delegation } from "@arctic/core/access";
-import { claimValues, groupsForClaims, personIdOf } from "@arctic/core/internal";
+import { claimValues, groupsForClaims, hasUnverifiedEmail, personIdOf } from "@arctic/core/internal";
 import { ProviderFailure } from "./failure.ts";
 
 export type Claims = Readonly<Record<string, unknown>>;
@@ -20,6 +20,7 @@ export interface Identity {
 
 const CLOCK_TOLERANCE_S = 300;
 const MAX_NAME_LENGTH = 100;
+const UNVERIFIED_MARK = " (unverified)";
 const MAX_RECEIVED_LENGTH = 2_000;
 
 /** Returns the scope, and the parameters without which the provider would issue no refresh token. */
@@ -82,11 +83,16 @@ export function identityFrom(delegation: Pick<Delegation, "issuer" | "groups">, 
   );
   return {
     id: personIdOf(delegation.issuer, String(claims.sub)),
-    name,
+    // Operators select people by their names, and anybody may have claimed such an address.
+    name: name?.includes("@") && hasUnverifiedEmail(claims) ? withMark(name) : name,
     groups: groupsForClaims(delegation, claims),
     received,
     claims,
   };
+}
+
+function withMark(address: string): string {
+  return `${displayed(address.slice(0, MAX_NAME_LENGTH - UNVERIFIED_MARK.length))}${UNVERIFIED_MARK}`;
 }
 
 /** People may choose their own names, and operators' terminals display them. Removes control characters and half surrogates. */

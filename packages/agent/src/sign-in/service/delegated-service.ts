@@ -97,6 +97,7 @@ export class DelegatedService implements DelegatedControl {
   update(delegation: Delegation): void {
     this.delegation = delegation;
     this.#directory.publish();
+    this.#directory.recover();
   }
 
   createTest(): SignInTest {

@@ -1,6 +1,6 @@
 import type { Delegation } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
-import { DELEGATION } from "@arctic/core/internal";
+import { DELEGATION, DEVICE_LOG } from "@arctic/core/internal";
 import { messageOf } from "../../base/host/log.ts";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
 import type {
@@ -16,9 +16,10 @@ import { checkIssuer } from "../provider/provider.ts";
 import { DelegatedService, type ServiceParts } from "./delegated-service.ts";
 
 const DEBOUNCE_MS = 50;
-const MOVE_CHECK_MS = 500;
+const CHECK_MS = 500;
 const RETRY_MS = 5_000;
-const DECISION_KINDS = ["policy", "credential", "rotation", "admission", "revocation"];
+const AWAITS_MEMBER = fault("sign_in_failed", { cause: "restored" });
+const DECISION_KINDS = ["policy", "credential", "rotation", "admission", "revocation", DEVICE_LOG];
 
 /** Runs the sign-in page and the renewals while the delegation lists this gateway, and cleans up afterwards. */
 export class SignInService implements SignInControl {
@@ -102,8 +103,11 @@ export class SignInService implements SignInControl {
   #follow(peer: LocalPeer): void {
     const before = { fault: this.#fault, running: this.#running };
     try {
-      this.#apply(peer, ownDelegation(peer));
-      this.#fault = undefined;
+      const delegation = ownDelegation(peer);
+      const isWaiting = awaitsMember(peer);
+      if (isWaiting) this.#schedule(peer, CHECK_MS);
+      else this.#apply(peer, delegation);
+      this.#fault = isWaiting && delegation !== undefined ? AWAITS_MEMBER : undefined;
     } catch (error) {
       if (this.#fault === undefined) this.#parts.log.error("sign_in.not_stored", { reason: messageOf(error) });
       this.#fault = fault("sign_in_failed", { cause: "not_stored", error: messageOf(error) });
@@ -128,12 +132,24 @@ export class SignInService implements SignInControl {
       this.#running.update(delegation);
     } else if (peer.moveHold.isHolding) {
       // A merge carries the delegation over, and its record has yet to arrive.
-      this.#schedule(peer, MOVE_CHECK_MS);
+      this.#schedule(peer, CHECK_MS);
     } else if (hasEnded(peer)) {
       store.use(undefined);
       withdrawEverybody(peer);
     }
   }
+}
+
+/**
+ * A restored gateway writes no people until a member has returned its later records, however long that takes. It would
+ * overwrite them. Throws if the disk fails.
+ */
+function awaitsMember(peer: LocalPeer): boolean {
+  const { awaits_member, ...rest } = peer.metadata;
+  if (awaits_member !== true) return false;
+  if (peer.node.cluster.hasSynced !== true && peer.otherAgents().length > 0) return true;
+  peer.storeMetadata(rest);
+  return false;
 }
 
 function mayChangeDecisions(notice: PeerNotice): boolean {

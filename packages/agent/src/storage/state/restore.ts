@@ -103,10 +103,10 @@ function extractFiles(path: string, file: string): BackupContents {
       secretKey,
       tls: tls === undefined ? undefined : String(tls),
     };
-    if (contents.isAlone) {
-      const noted: LocalMetadata = { removals_lost_since: contents.madeAt, ...metadata };
-      database.prepare("UPDATE fact SET document = ? WHERE name = 'facts'").run(JSON.stringify(noted));
-    }
+    const noted: LocalMetadata = contents.isAlone
+      ? { removals_lost_since: contents.madeAt, ...metadata }
+      : { ...metadata, awaits_member: true };
+    database.prepare("UPDATE fact SET document = ? WHERE name = 'facts'").run(JSON.stringify(noted));
     database.exec(`PRAGMA secure_delete = ON; DROP TABLE ${BACKUP_TABLE}`);
     return contents;
   } finally {

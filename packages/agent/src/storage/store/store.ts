@@ -61,6 +61,8 @@ export const localMetadataSchema = z.object({
   announced_addresses: z.array(address).optional(),
   /** The date of a restored backup that had no second peer to return later removals. Present until it is dismissed. */
   removals_lost_since: z.string().optional(),
+  /** Present from a restore until a member has returned the later changes, or an operator has dismissed them. */
+  awaits_member: z.boolean().optional(),
   /** Present if this host has replaced a member. A member that was offline then still needs the claim. */
   succession: successionClaimSchema.optional(),
   /** The root of the license to which a merge is moving this peer. */

@@ -19,6 +19,22 @@ it("identifies a person by the subject, and makes the name safe to display", () 
   expect(identityFrom(delegation, { sub: "2", email: "new@example.com" }).id).not.toBe(first.id);
 });
 
+it.each([
+  [true, "anna@example.com", ["books"]],
+  [undefined, "anna@example.com", ["books"]],
+  [false, "anna@example.com (unverified)", []],
+  ["false", "anna@example.com (unverified)", []],
+])("an address with email_verified %j gives the name %s", (email_verified, name, groups) => {
+  const delegation = {
+    issuer: "https://example.com",
+    groups: [{ group: "books", claim: "email", value: "anna@example.com" }],
+  };
+  expect(identityFrom(delegation, { sub: "1", email: "anna@example.com", email_verified })).toMatchObject({
+    name,
+    groups,
+  });
+});
+
 it("hides the secrets that a provider quotes", () => {
   const quoted = `Invalid secret s3cr3t for the token ${"a1".repeat(20)}`;
   expect(withoutSecrets(quoted, ["s3cr3t", undefined])).toBe("Invalid secret [hidden] for the token [hidden]");

@@ -27,7 +27,7 @@ function gatewayWith(entries: readonly Entry[]) {
     );
   /** Returns the ids of the written records. */
   const put = (changed: readonly Entry[]): string[] | undefined => {
-    const written = layOut(roster(), new Map(changed.map((entry) => [entry.id, entry])), ISSUER);
+    const written = layOut(roster(), new Map(changed.map((entry) => [entry.id, entry])), { issuer: ISSUER });
     for (const [id, body] of written ?? []) bodies.set(id, body);
     return written?.map(([id]) => id);
   };
@@ -61,7 +61,7 @@ it("refuses a person who fits into no record", () => {
 
 it("empties the records of an interrupted move, and of another issuer", () => {
   const { bodies, roster } = gatewayWith([entryOf(0)]);
-  expect(layOut(roster("https://other.example"), new Map(), "https://other.example")).toEqual([["0", {}]]);
+  expect(layOut(roster("https://other.example"), new Map(), { issuer: "https://other.example" })).toEqual([["0", {}]]);
   bodies.set("1", bodies.get("0") ?? {});
-  expect(layOut(roster(), new Map(), ISSUER)).toEqual([["1", {}]]);
+  expect(layOut(roster(), new Map(), { issuer: ISSUER })).toEqual([["1", {}]]);
 });

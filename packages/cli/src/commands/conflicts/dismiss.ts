@@ -54,7 +54,9 @@ export default class ConflictsDismiss extends PolicyCommand {
 /** Dismisses the warning on each peer that reports it. Returns false if no peer does. */
 async function dismissLostRemovals(client: Client): Promise<boolean> {
   const restored = (await client.allPeers()).filter(({ faults }) =>
-    faults?.some(({ code }) => code === "removals_lost"),
+    faults?.some(
+      ({ code, facts }) => code === "removals_lost" || (code === "sign_in_failed" && facts.cause === "restored"),
+    ),
   );
   // The warning has no kept version.
   const notice = { subject: LOST_REMOVALS, kept: {} as Conflict["kept"] };
