@@ -32,6 +32,7 @@ import type { Transport } from "../base/transport/websocket-transport.ts";
 import { awaitsUpgrade, upgradedMetadata } from "../compat/old-decisions.ts";
 import { DeviceSync } from "../gateway/failover/device-sync.ts";
 import { GatewayKeys, keySourceOf } from "../gateway/failover/gateway-keys.ts";
+import { withFormerNames } from "../gateway/names/gateway-hosts.ts";
 import type { DataplaneLink } from "../gateway/network/dataplane-link.ts";
 import { DataplaneSync } from "../gateway/network/dataplane-sync.ts";
 import { deviceKeyOf } from "../gateway/network/device-files.ts";
@@ -212,7 +213,9 @@ export class LocalPeer {
     body: JsonObject,
     author: { readonly by?: string; readonly batch?: string | undefined } = {},
   ): { readonly record?: SignedRecord; readonly rejection?: Rejection } {
-    return this.#driver.feed({ type: "write", kind, id, body, ...author });
+    const current = kind === "peer" ? this.bodyOf(this.identity.peerId) : undefined;
+    const next = current === undefined ? body : withFormerNames(current as JsonObject, body, this.clock.now());
+    return this.#driver.feed({ type: "write", kind, id, body: next, ...author });
   }
 
   /** Dials the address, and waits until its peer is linked or the attempt fails. A new member needs an `admission`. */

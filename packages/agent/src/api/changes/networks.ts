@@ -3,6 +3,7 @@
 import { droppedRestriction } from "@arctic/client/internal";
 import { valueOfNetwork, valueOfRule } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
+import type { PeerView } from "@arctic/core";
 import type { NamedServer } from "@arctic/core/access";
 import {
   Access,
@@ -15,6 +16,7 @@ import {
   type Rule,
   withNames,
 } from "@arctic/core/access";
+import { hostSelectedBy, selectorOfPeer } from "@arctic/core/internal";
 import { type Edit, itemsAfter, untouched } from "@arctic/planner";
 import { needsWrite } from "../access/enact.ts";
 import { Problem } from "../http/problem.ts";
@@ -114,9 +116,23 @@ export function planRules(
     const signedBefore = before && signedPartOf(withNames(before, namesBefore));
     const isWritten = needsWrite({ policy }, `rule:${name}`, signedBefore, withNames(value, namesAfter));
     const selectors = new Set([...value.from, ...value.to]);
-    const typed = Object.fromEntries([...namesAfter].filter(([selector]) => selectors.has(selector)));
+    const typed = Object.fromEntries([
+      ...[...namesAfter].filter(([selector]) => selectors.has(selector)),
+      ...gatewayIdsIn(scene, access, value.to),
+    ]);
     return { change, before, after: { ...value, name }, facts: isWritten ? { typed, opens_gateways } : undefined };
   });
+}
+
+/** Maps each gateway's name among the selectors to the selector with its id, unless an agent would not understand that. */
+function gatewayIdsIn({ peer }: Scene, access: Access, selectors: readonly string[]): [string, string][] {
+  const named = selectors.flatMap((selector): [string, string][] => {
+    const isGateway = access.select(selector).isGateway && peer.policy.access.select(selector).isGateway;
+    const host = isGateway ? hostSelectedBy(selector, access.hosts) : undefined;
+    return host === undefined ? [] : [[selector, selectorOfPeer(host.peer_id)]];
+  });
+  const isKnown = ({ peerId }: PeerView) => capabilitiesOf(peer.bodyOf(peerId)).knowsGatewayIds;
+  return named.length > 0 && peer.otherAgents().every(isKnown) ? named : [];
 }
 
 /**

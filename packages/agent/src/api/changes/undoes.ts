@@ -12,6 +12,7 @@ import {
 } from "@arctic/core";
 import type { Rule } from "@arctic/core/access";
 import { policySubjectOf, SUSPENDED_EXPIRY, withNames } from "@arctic/core/access";
+import { selectorOfPeer } from "@arctic/core/internal";
 import type { State, Step } from "@arctic/planner";
 import { accessIn, batchFrom, grantsAccess, recordSubjectOf, resourceOf, settingsOfDelegation } from "@arctic/planner";
 import { memoized } from "../../gateway/devices/memoized.ts";
@@ -46,6 +47,7 @@ export function undoneBy(
   const bySubject = Map.groupBy(records, ({ id }) => policySubjectOf(id));
   const authors = clientNames(node);
   const presentNames = new Map(policy.networks.map(({ name, first_name = name }) => [first_name, name]));
+  for (const { peer_id, name } of policy.access.hosts) presentNames.set(selectorOfPeer(peer_id), `${name}.gateway`);
   const access = memoized((state: State) => accessIn(state));
 
   return steps.flatMap(({ type, present, wanted }): UndoneChange[] => {

@@ -38,6 +38,7 @@ export function causeOf(difference: Difference, peer: LocalPeer, arrived: readon
 interface Arrival {
   readonly revocation?: SignedRecord | undefined;
   readonly rename?: SignedRecord | undefined;
+  readonly peer?: SignedRecord | undefined;
   readonly hasPolicy: boolean;
   readonly signatures?: ReadonlySet<string>;
 }
@@ -50,6 +51,7 @@ function arrivalOf(arrived: readonly SignedRecord[] | undefined): Arrival {
   const arrival = arrivalByRecords.get(arrived) ?? {
     revocation: arrived.findLast(({ kind }) => kind === "revocation"),
     rename: arrived.findLast(({ kind, id }) => kind === "policy" && policySubjectOf(id).startsWith("name:")),
+    peer: arrived.findLast(({ kind }) => kind === "peer"),
     hasPolicy: arrived.some(({ kind }) => kind === "policy"),
     signatures: new Set(arrived.map(({ signature }) => signature)),
   };
@@ -62,14 +64,20 @@ function recordBehind(
   { node: { registry }, policy }: LocalPeer,
   arrived: readonly SignedRecord[] | undefined,
 ): SignedRecord | undefined {
-  const { revocation, rename, hasPolicy, signatures } = arrivalOf(arrived);
+  const { revocation, rename, peer, hasPolicy, signatures } = arrivalOf(arrived);
   const decision = (kind: string, about: string) => registry.live(kind).find((one) => subjectOf(one.id) === about);
   const isNew = (one: SignedRecord | undefined) => one !== undefined && (signatures?.has(one.signature) ?? true);
   const newlyInForce = (...subjects: string[]) => subjects.map((subject) => policy.recordOf(subject)).find(isNew);
   // A removal may void a subject's latest version, and so bring a record into force that arrived earlier.
   const indirect = (subject: string) => revocation ?? (hasPolicy ? policy.recordOf(subject) : undefined);
   if (ENROLMENT_TYPES.includes(type)) return recordBehindEnrolment(settings, arrived) ?? revocation;
-  if (type === "rule") return newlyInForce(`rule:${id}`, `proxy:${id}`) ?? rename ?? indirect(`rule:${id}`);
+  if (type === "rule")
+    return (
+      newlyInForce(`rule:${id}`, `proxy:${id}`) ??
+      rename ??
+      indirect(`rule:${id}`) ??
+      (action === "changed" ? peer : undefined)
+    );
   if (type === "network") return newlyInForce(`network:${id}`, `name:${id}`) ?? indirect(`network:${id}`);
   const suspension = `suspension:${settings.public_key}`;
   if (type === "suspension") return newlyInForce(suspension) ?? indirect(suspension);

@@ -166,6 +166,8 @@ function changeOf(key: string, subject: Subject | undefined, scene: Scene): Chan
     differencesOf({ ...before, addresses: [] }, { ...after, addresses: [] }, String).length === 0;
   if (action === "changed" && (isSame || isAutomatic)) return undefined;
   const name = String((after ?? before)?.name ?? scene.clientNames.get(id) ?? id);
+  // A rule shows its gateway's present name, but keeps its meaning.
+  if (type === "rule" && record?.kind === "peer") return undefined;
   const change = { ...head, type, subject_id: id, name, action, before, after, revoked } as const;
   const { policy } = scene.peer;
   const isBlocked =

@@ -1,12 +1,17 @@
 /** Reads the names and addresses by which rules reach gateways. */
 
-import type { ClusterNode, PeerId } from "@arctic/core";
+import type { ClusterNode, JsonObject, Millis, PeerId } from "@arctic/core";
 import { isTombstone } from "@arctic/core";
 import type { GatewayHost } from "@arctic/core/access";
 import { gatewayReportSchema } from "@arctic/dataplane";
 import { dnsNameOf } from "@arctic/planner";
+import * as z from "zod";
 
 export const GATEWAY_REPORT = "app.gateway";
+
+const formerNamesSchema = z.array(z.object({ name: z.string(), until: z.number() }));
+/** A record keeps the peer's first name, and this many of the latest names. */
+const LATEST_NAMES = 7;
 
 const addressesByReport = new WeakMap<object, string[]>();
 
@@ -17,7 +22,12 @@ export function gatewayHostsOf({ registry }: ClusterNode): GatewayHost[] {
     const addresses = addressesByReport.get(body) ?? addressesIn(body);
     addressesByReport.set(body, addresses);
     if (record === undefined || isTombstone(record) || addresses.length === 0) return [];
-    return { peer_id: owner as PeerId, name: dnsNameOf(String(record.body.name)), addresses };
+    return {
+      peer_id: owner as PeerId,
+      name: dnsNameOf(String(record.body.name)),
+      former_names: formerNamesIn(record.body),
+      addresses,
+    };
   });
   return hosts.sort((a, b) => (a.peer_id < b.peer_id ? -1 : 1));
 }
@@ -25,4 +35,16 @@ export function gatewayHostsOf({ registry }: ClusterNode): GatewayHost[] {
 function addressesIn(report: object): string[] {
   const cidrs = gatewayReportSchema.safeParse(report).data?.links.flatMap(({ addresses }) => addresses) ?? [];
   return [...new Set(cidrs.map((cidr) => cidr.replace(/\/.*/, "")))];
+}
+
+function formerNamesIn({ former_names }: JsonObject): z.infer<typeof formerNamesSchema> | undefined {
+  return former_names === undefined ? undefined : formerNamesSchema.safeParse(former_names).data;
+}
+
+/** Returns the next body of a peer's record, with the labels by which older rules may name the peer. */
+export function withFormerNames(current: JsonObject, next: JsonObject, now: Millis): JsonObject {
+  const name = dnsNameOf(String(current.name));
+  const ended = name === dnsNameOf(String(next.name)) ? [] : [{ name, until: now }];
+  const [first, ...later] = [...(formerNamesIn(current) ?? []), ...ended];
+  return first === undefined ? next : { ...next, former_names: [first, ...later.slice(-LATEST_NAMES)] };
 }

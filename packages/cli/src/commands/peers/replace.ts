@@ -3,6 +3,7 @@ import { type Client, ConnectionError, type Peer } from "@arctic/client";
 import { type Configuration, changesOf, isPolicyStep, reasonForReplacing } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { moveRulesToHeir } from "../../access/gateway-rules.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags, FUTURE_PEER } from "../../access/preview.ts";
 import { configPathOf } from "../../config/config-file.ts";
@@ -128,6 +129,7 @@ export default class PeersReplace extends PolicyCommand {
     const present = await readConfiguration(client);
     savePeers(session, present.peers);
     const rest = await carryOut(client, replacementPlan(legacy, newId, present).steps, present.peers, again);
+    await moveRulesToHeir(client, legacy.id as Peer["id"], name);
     const outcome = { ...rest, done: [...moved.done, ...rest.done] };
     // Wait for the failover key. Until the new host has it, the files of its devices would be reported as outdated.
     await awaitKeyAt(client, newId);
@@ -180,7 +182,8 @@ async function findOld(
   const legacies = legaciesIn(changes).map((legacy) => ({ ...legacy, name: String(legacy.settings.name) }));
   const revoked = legacies.find(({ id }) => id === text) ?? withName(legacies, text)[0];
   if (revoked !== undefined && withName(others, text).length === 0) return { legacy: revoked, isMember: false };
-  const peer = pickPeer(configuration.peers, text);
+  // The heir may have the name already, and a namesake may have returned with a branch that was off.
+  const peer = pickPeer(withName(others, text).length > 0 ? others : configuration.peers, text);
   if (peer.is_down === true || (hasLostAddress && others.includes(peer)))
     return { legacy: legacyOfMember(peer.id, configuration), isMember: true };
   if (isEnded(peer))

@@ -93,6 +93,25 @@ test("a name follows its gateway's address, and the owner has a veto", async () 
   expect(await said("access list")).toContain("ARCTIC_HOST_RULES=on");
 });
 
+test("a rule keeps its gateway through renames, edits and a rollback", async () => {
+  await said("access allow --name login --from hq --to peer-1.gateway --ports ssh");
+  const shown = () =>
+    expect.poll(async () => (await office.client.allRules()).find(({ name }) => name === "login")?.to);
+  await said("peers update peer-1 --name lyon");
+  await shown().toEqual(["lyon.gateway"]);
+  await said("peers update peer-0 --name peer-1");
+  await said("access update login --ports ssh,tcp/23");
+  await verdict("10.2.0.1", "tcp/23").toBe("allowed by the rule login");
+  await verdict("10.1.0.1", "tcp/22", "10.2.0.9").toMatch(/^not allowed/);
+  await said("peers update peer-1 --name peer-0");
+  await said("peers update lyon --name paris");
+  await shown().toEqual(["paris.gateway"]);
+  await said("rollback --yes");
+  await shown().toEqual(["lyon.gateway"]);
+  await said("peers update lyon --name peer-1");
+  await shown().toEqual(["peer-1.gateway"]);
+});
+
 test.each([
   ["--from hq --to nobody.arctic.internal", "no gateway"],
   ["--from hq --to peer-1", "write peer-1.gateway"],
