@@ -74,6 +74,7 @@ export class Cluster {
     await this.stop(this.sites);
     this.#enterEmptyFolder();
     this.setTime(this.beginsAt);
+    this.people.beginHistory();
     for (const site of this.sites) {
       mkdirSync(site.stateDir, { mode: 0o700 });
       cpSync(join(this.#folder, site.name), site.stateDir, { recursive: true });

@@ -1,13 +1,13 @@
 /** Generates the steps of a history from its seed, and plays them until the first violation. */
 
-import { isEnded } from "@arctic/planner";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
-import { CARETAKER, type Cluster } from "./cluster.ts";
+import type { Cluster } from "./cluster.ts";
+import { Enrolments } from "./enrolments.ts";
 import { Hosts } from "./hosts.ts";
 import { Violation } from "./judge.ts";
 import { isExpired, SUSPENDED } from "./model.ts";
 import { Recovery } from "./recovery.ts";
-import { requireSuccess, Steps } from "./steps.ts";
+import { type Choice, Steps } from "./steps.ts";
 import { DEVICES, ITEMS, type Item } from "./subjects.ts";
 
 export interface Played {
@@ -17,47 +17,35 @@ export interface Played {
   readonly violation?: Violation;
 }
 
-type Choice = readonly [kind: string, weight: number, play: () => unknown];
-
 const STEPS = 14;
 const RECOVERY_STEPS = 7;
 /** The share of histories that end with a single gateway. */
 const LONE_SHARE = 0.25;
-/** The share of steps after which an operator locks an enrolled device out. */
-const REMOVAL_SHARE = 0.08;
+/** The share of steps after which a person or an operator changes an enrolled device. */
+const ENROLMENT_SHARE = 0.3;
 
 export async function playHistory(cluster: Cluster, seed: number): Promise<Played> {
   const random = createRandom(seed);
   const steps = new Steps(cluster, random.fork());
   const kinds: string[] = [];
-  const removals = createRandom(seed + 2 ** 20);
+  const ofPeople = createRandom(seed + 2 ** 20);
+  const enrolments = new Enrolments(cluster, steps, ofPeople);
   try {
     await cluster.reset();
     for (const [kind, , play] of chooseSteps(cluster, steps, random)) {
       kinds.push(kind);
       steps.advance();
       await play();
-      if (removals.next() < REMOVAL_SHARE) await removeEnrolled(cluster, steps, removals);
+      if (ofPeople.next() >= ENROLMENT_SHARE) continue;
+      const [laterKind, , playLater] = pickByWeight(ofPeople, enrolments.choices);
+      kinds.push(laterKind);
+      await playLater();
     }
     return { log: steps.log, kinds };
   } catch (error) {
     const violation = error instanceof Violation ? error : new Violation("an error", String((error as Error).stack));
     return { log: steps.log, kinds, violation };
   }
-}
-
-async function removeEnrolled(cluster: Cluster, steps: Steps, random: Random): Promise<void> {
-  const { people, running } = cluster;
-  const site = random.pick(running);
-  if (site === undefined) return;
-  // Devices end with a gateway that is revoked and not replaced.
-  const members = (await site.client.allPeers()).filter((peer) => !isEnded(peer)).map(({ name }) => name);
-  const left = people.devicesLeft(steps.judge.known).filter((device) => members.includes(device.site));
-  const removal = random.pick(left.flatMap(({ removals }) => removals));
-  if (removal === undefined) return;
-  steps.log.push(`${CARETAKER} at ${site.name}: arctic ${removal.line}`);
-  requireSuccess(await cluster.run(CARETAKER, site, removal.line));
-  await steps.judge.checkRemoval(removal.subject, CARETAKER);
 }
 
 /** Each choice depends on the state after the previous step. A history involves one device and one other subject. */

@@ -116,8 +116,8 @@ export class Judge {
     this.#share(withSuspension(this.known, key, false, this.origin));
   }
 
-  /** Records the block of a person or the deletion of an enrolled device, and checks its effect. */
-  async checkRemoval(subject: Subject, operator: string): Promise<void> {
+  /** Records a fact about people or their devices, and checks its effect. */
+  async checkFact(subject: Subject, operator: string): Promise<void> {
     this.#share(withWrite(this.known, subject, undefined, { operator, step: 0 }));
     await this.checkSites();
   }
@@ -159,7 +159,9 @@ export class Judge {
         .map(({ subject }) => this.#state.get(subject))
         .flatMap((value) => (isExpired(value, site.clock.now()) ? [] : (value?.key ?? [])));
       const { people } = this.#cluster;
-      const enrolled = people.devicesLeft(this.known).filter((device) => device.site === site.name);
+      const enrolled = people
+        .devicesLeft(this.known)
+        .filter((device) => device.site === site.name && !people.isSuspended(device, this.known));
       const keys = [...signed, ...enrolled.map(({ key }) => key)];
       const isRight = (): boolean => site.admittedKeys?.toSorted().join() === keys.toSorted().join();
       if (!isRight() && !(await this.#cluster.waitUntil(isRight)))

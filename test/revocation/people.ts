@@ -1,41 +1,93 @@
 /**
- * People with a laptop at hq and a phone at north, and a lease from hq alone. Operators block them and delete their devices at any site, between the other steps
- * of a history. According to the model, a gateway or its replacement admits a device unless it knows of such a removal.
+ * People with a laptop at hq and a phone at north, and a lease from hq alone. The model lists all changes on the gateways'
+ * pages, and says which devices a gateway admits, given the facts that it knows.
  */
 import { createHash } from "node:crypto";
 import { PUBLIC_CLIENT_ID, startIdentityProvider } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { LocalPeer } from "../../packages/agent/src/peer/local-peer.ts";
-import { ENROLMENTS, enrolledNameOf, personIdOf } from "../../packages/core/src/internal.ts";
+import { ENROLMENTS, personIdOf } from "../../packages/core/src/internal.ts";
 import type { Knowledge, Subject } from "./model.ts";
 
 const LEASE_DAYS = 30;
 const NAMES = ["anna", "ben", "carla"];
 const LABEL_BY_SITE = { hq: "laptop", north: "phone" };
 
-/** An enrolled device, and the subjects whose deletions stand for its removals in the model. */
-interface Enrolled {
+/** A change on a page: a device gets a key, or is deleted. The last change of a label counts. */
+export interface Enrolled {
   readonly site: string;
-  readonly key: string;
-  readonly removals: readonly Removal[];
+  readonly person: { readonly id: string; readonly name: string };
+  readonly label: string;
+  readonly key: string | undefined;
+  /** The fact that stands for this change. Absent if every site knows the change from the start. */
+  readonly fact?: Subject;
+  /** Whether the gateway knew that the sign-in was set up afresh. */
+  readonly isAfterReset?: boolean;
 }
 
-export interface Removal {
-  readonly subject: Subject;
-  readonly line: string;
-}
+export const RESET: Subject = "delegation reset";
 
 export class People {
-  readonly devices: readonly Enrolled[];
+  readonly #initial: readonly Enrolled[];
+  #changes: Enrolled[] = [];
+  /** The devices of a dead host that its heir has not copied. */
+  readonly #lost = new Set<Enrolled>();
+  /** Whether the sign-in was set up afresh in this history. Two concurrent set-ups would both be void. */
+  wasReset = false;
 
-  constructor(devices: readonly Enrolled[]) {
-    this.devices = devices;
+  constructor(initial: readonly Enrolled[]) {
+    this.#initial = initial;
   }
 
-  /** The devices that no known removal has ended. */
+  beginHistory(): void {
+    this.#changes = [...this.#initial];
+    this.#lost.clear();
+    this.wasReset = false;
+  }
+
+  note(change: Enrolled): void {
+    this.#changes.push(change);
+  }
+
+  /** The number of labels that a person has ever used. */
+  labelCountOf(id: string): number {
+    return new Set(this.#changes.filter(({ person }) => person.id === id).map(({ label }) => label)).size;
+  }
+
+  /** A site's host is gone. Its heir gets the devices that the running sites know. */
+  loseUnknown(site: string, known: Knowledge): void {
+    const kept = this.#knownChanges(known);
+    for (const change of this.#changes) if (change.site === site && !kept.includes(change)) this.#lost.add(change);
+  }
+
+  /** The devices that no known removal has ended. They may be suspended. */
   devicesLeft(known: Knowledge): Enrolled[] {
-    const removed = new Set([...known].map(({ subject }) => subject));
-    return this.devices.filter(({ removals }) => !removals.some(({ subject }) => removed.has(subject)));
+    const facts = factsIn(known);
+    const latest = new Map(this.#knownChanges(known).map((one) => [`${one.person.id} ${one.label}`, one]));
+    return [...latest.values()]
+      .filter((one) => one.key !== undefined && !this.#lost.has(one) && (one.isAfterReset || !facts.has(RESET)))
+      .filter(({ person, key }) => !facts.has(`person ${person.name}`) && !facts.has(`key ${key}`));
   }
+
+  /** A suspension of any of a device's keys counts, until an operator deletes that key. */
+  isSuspended({ person, label }: Enrolled, known: Knowledge): boolean {
+    const facts = factsIn(known);
+    return this.#changes.some(
+      (one) =>
+        one.person.id === person.id &&
+        one.label === label &&
+        facts.has(`suspension ${one.key}`) &&
+        !facts.has(`key ${one.key}`),
+    );
+  }
+
+  #knownChanges(known: Knowledge): Enrolled[] {
+    const facts = factsIn(known);
+    return this.#changes.filter(({ fact }) => fact === undefined || facts.has(fact));
+  }
+}
+
+export function factsIn(known: Knowledge): Set<Subject> {
+  return new Set([...known].map(({ subject }) => subject));
 }
 
 /** Runs `start`, and returns the peer that it has started. */
@@ -68,6 +120,7 @@ export async function enrolPeople(
   }
   const devices = Object.entries(LABEL_BY_SITE).flatMap(([site, label], at) => {
     const gateway = peers.find((peer) => peer.ownBody()?.name === site) as LocalPeer;
+    const delegation = gateway.policy.delegationStamp;
     const enrolled_at = Math.floor(gateway.clock.now() / 1000);
     const keyOf = (name: string) => createHash("sha256").update(`${name} ${label}`).digest("base64url");
     const people = NAMES.map((name, person) => ({
@@ -77,16 +130,14 @@ export async function enrolPeople(
       until: site === "hq" ? enrolled_at + LEASE_DAYS * 86_400 : 0,
       devices: [{ label, public_key: keyOf(name), address: `10.99.0.${100 + 10 * person + at}`, enrolled_at }],
     }));
-    const { rejection } = gateway.write(ENROLMENTS, "0", { issuer, people, files: [] });
-    if (rejection !== undefined) throw new Error(rejection.message);
-    return people.map(({ id, name }): Enrolled => {
-      const block: Removal = { subject: `person ${name}`, line: `people block ${name}` };
-      const deletion: Removal = {
-        subject: `device ${name}-${label}`,
-        line: `devices delete ${enrolledNameOf(id, label)}`,
-      };
-      return { site, key: keyOf(name), removals: [block, deletion] };
+    const { rejection } = gateway.write(ENROLMENTS, "0", {
+      issuer,
+      people,
+      files: [],
+      ...(delegation && { delegation }),
     });
+    if (rejection !== undefined) throw new Error(rejection.message);
+    return people.map(({ id, name }): Enrolled => ({ site, person: { id, name }, label, key: keyOf(name) }));
   });
   return new People(devices);
 }

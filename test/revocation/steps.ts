@@ -27,6 +27,8 @@ const HOUR_MS = 3_600_000;
 /** A skewed clock reorders several steps, but stays within the five minutes that peers tolerate. */
 const SKEWS_MS = [-130_000, 130_000];
 
+export type Choice = readonly [kind: string, weight: number, play: () => unknown];
+
 /** A time that lies between all earlier and all later writes, whatever the clocks show. */
 export interface SafePoint {
   /** RFC 3339. */
@@ -225,6 +227,7 @@ export class Steps {
     this.log.push(`the host of ${site.name} dies`);
     this.dropBackups();
     this.judge.restored(site, new Set());
+    this.#cluster.people.loseUnknown(site.name, this.judge.known);
     this.#interrupted.add(site);
   }
 
