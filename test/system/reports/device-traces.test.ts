@@ -48,6 +48,22 @@ describeUnlessMissing(await missingForWorld(), "traces from a laptop agree with 
     expect(await trace("192.168.1.99 tcp/80")).toMatch(/✗ destination .* is the host up/);
   });
 
+  test("the laptop's earlier connections do not count as the answer to a trace", async () => {
+    const node = (script: string) => `${process.execPath} --input-type=module -e '${script}'`;
+    const server = `import net from "node:net"; net.createServer((socket) => socket.end()).listen(8099)`;
+    // Afterwards, the gateway tracks an answered connection from all but ten of the ports that a trace may choose.
+    const client = `import events from "node:events"; import net from "node:net";
+      for (let localPort = 61011; localPort <= 65535; localPort += 1) {
+        await events.once(net.connect({ host: "192.168.1.10", port: 8099, localPort }).resume(), "close");
+      }`;
+    await must("client", `${node(server)} >/dev/null 2>&1 & echo $! >/run/server.pid`);
+    await must("laptop", "until bash -c ': </dev/tcp/192.168.1.10/8099'; do sleep 0.1; done");
+    await must("laptop", node(client));
+    expect(await trace("192.168.1.99 tcp/8099")).toMatch(/✗ destination .* is the host up/);
+    await must("client", "kill -9 $(cat /run/server.pid)");
+    expect(await trace("192.168.1.10 tcp/8099")).toMatch(/✗ destination .* refused the connection/);
+  });
+
   test.each(Object.entries(SERVERS))("a missing route back is named at %s", async (machine, lan) => {
     await must(machine, `ip route replace default via ${lan}.254`);
     expect(await getsPage(`${lan}.10`)).toBe(false);

@@ -10,7 +10,7 @@ import { ICMPV6, PROTOCOLS } from "@arctic/core/match";
 import { checksumOf } from "../../base/addresses/checksum.ts";
 import { formatAddress, type IpAddress } from "../../base/addresses/cidr.ts";
 import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../base/linux/libc.ts";
-import type { DeleteFlows, TrackedFlow } from "../../base/linux/netlink/conntrack.ts";
+import type { DeleteFlows, TrackedFlow, Tuple } from "../../base/linux/netlink/conntrack.ts";
 import { CLIENT_PROBES_TIMING } from "../../base/timing/diagnose.ts";
 import { TRACE_PAYLOAD } from "../../plan/desired/names.ts";
 
@@ -19,6 +19,8 @@ export type ConnectOutcome = "accepted" | "refused" | "silent";
 
 const ADDRESS_FAMILY = { 4: 2, 6: 10 } as const;
 const IPPROTO_RAW = 255;
+/** Above Linux's ephemeral ports, so that the client seldom opens a real connection from the same port meanwhile. */
+const SOURCE_PORTS = { first: 61_001, last: 65_535 } as const;
 
 /**
  * Whether the server answers a ping from the client's address. The host's table drops the reply. Returns `undefined` if
@@ -31,7 +33,7 @@ export async function isEchoAnswered(
 ): Promise<boolean | undefined> {
   const id = randomInt(1, 65_536);
   const isAnswer = ({ original, hasSeenReply }: TrackedFlow) =>
-    hasSeenReply && original.echoId === id && original.source.value === client.value;
+    hasSeenReply && original.echoId === id && isBetween(original, client, server);
   return sendUntil(echoRequest(client, server, id), server, async () => (await deleteFlows(isAnswer)) > 0);
 }
 
@@ -45,24 +47,39 @@ export async function synOutcome(
   port: number,
   deleteFlows: DeleteFlows,
 ): Promise<ConnectOutcome | undefined> {
-  // Above Linux's ephemeral ports, so that a real connection of the client seldom has the same port.
-  const sourcePort = randomInt(61_001, 65_536);
+  const isToServer = (tuple: Tuple): boolean =>
+    tuple.protocol === PROTOCOLS.tcp && tuple.port === port && isBetween(tuple, client, server);
+  const sourcePort = await untrackedSourcePort(isToServer, deleteFlows);
+  if (sourcePort === undefined) return undefined;
   let outcome: ConnectOutcome = "silent";
   const hasEnded = await sendUntil(synSegment(client, sourcePort, server, port), server, async () => {
     // Conntrack deletes an entry at once if its first reply is a reset.
     outcome = "refused";
     await deleteFlows(({ original, hasSeenReply }) => {
-      const isProbe =
-        original.protocol === PROTOCOLS.tcp &&
-        original.sourcePort === sourcePort &&
-        original.port === port &&
-        original.source.value === client.value;
+      const isProbe = isToServer(original) && original.sourcePort === sourcePort;
       if (isProbe) outcome = hasSeenReply ? "accepted" : "silent";
       return false;
     });
     return outcome !== ("silent" as ConnectOutcome);
   });
   return hasEnded === undefined ? undefined : outcome;
+}
+
+const isBetween = ({ source, destination }: Tuple, client: IpAddress, server: IpAddress): boolean =>
+  source.value === client.value && destination.value === server.value;
+
+/** Draws a port that no tracked connection to the server uses: its earlier reply would count as the probe's. */
+async function untrackedSourcePort(
+  isToServer: (tuple: Tuple) => boolean,
+  deleteFlows: DeleteFlows,
+): Promise<number | undefined> {
+  const { first, last } = SOURCE_PORTS;
+  const free = new Set(Array.from({ length: last - first + 1 }, (_, index) => first + index));
+  await deleteFlows(({ original }) => {
+    if (isToServer(original) && original.sourcePort !== undefined) free.delete(original.sourcePort);
+    return false;
+  });
+  return free.size === 0 ? undefined : [...free][randomInt(free.size)];
 }
 
 /** Connects from this host's own address, and closes the connection at once. */
