@@ -4,6 +4,7 @@
  */
 
 import { CONTROLLER_TIMING } from "../../../base/timing/pegasus.ts";
+import { BackOff } from "./back-off.ts";
 import { DelayWindow } from "./delay-window.ts";
 import { Drains } from "./drains.ts";
 import { Pacing } from "./pacing.ts";
@@ -44,6 +45,7 @@ const TAKEOVER_GAIN = 1.1;
 export class CongestionController {
   readonly #estimator: PathEstimator;
   readonly #pacing = new Pacing();
+  readonly #backOff = new BackOff();
   readonly #window = new DelayWindow();
   readonly #drains = new Drains();
   #hasBbr = false;
@@ -55,7 +57,7 @@ export class CongestionController {
 
   /** Call it before the first write after a pause, and every few milliseconds while the link has data. */
   next({ sample, model, writeBytes, isYielding, nowMs, wallClockMs }: Observation): Decision {
-    const path = this.#estimator.update(sample, nowMs);
+    const path = this.#estimator.update(sample, nowMs, this.#window.isFull(sample));
     this.#hasBbr ||= model !== undefined;
     // The delay window takes over from BBR. Other algorithms do not depend on the minimum round trip.
     const isTakenOver = this.#hasBbr && path.roundTrip.isShifted;
@@ -72,19 +74,25 @@ export class CongestionController {
     if (isTakenOver && ownBytes !== undefined && !sample.isIdle) {
       const isSlowStarting = model === undefined && sample.thresholdBytes > ownBytes;
       const ofWindow = (TAKEOVER_GAIN * ownBytes) / path.roundTrip.floorMs;
-      const bytesPerMs = Math.min(ofWindow, this.#pacing.limit(path, undefined) ?? ofWindow);
+      const bytesPerMs = lower(ofWindow, this.#pacing.limit(path, undefined));
       return { action: isSlowStarting ? undefined : "slow-start", bytesPerMs, windowBytes };
     }
     if (resumes || model === undefined)
       return { action: resumes ? "resume" : "restart", bytesPerMs: this.#pacing.limit(path, undefined), windowBytes };
-    return { action: undefined, bytesPerMs: this.#pacing.limit(path, model), windowBytes };
+    const bytesPerMs = lower(this.#pacing.limit(path, model), this.#backOff.limit(path, model, isYielding));
+    return { action: undefined, bytesPerMs, windowBytes };
   }
 
   #ownWindow(path: PathEstimate, isTakenOver: boolean, isYielding: boolean): number | undefined {
     if (path.roundTrip.isQueued) this.#queuedAtMs = path.nowMs;
     const hasQueued = path.nowMs - this.#queuedAtMs <= CONTROLLER_TIMING.calmMs;
-    if (isTakenOver || (isYielding && hasQueued)) return this.#window.next(path);
+    if (isTakenOver || (isYielding && hasQueued))
+      return this.#window.next(path, this.#drains.windowBytes !== undefined);
     this.#window.lift();
     return undefined;
   }
+}
+
+function lower(a: number | undefined, b: number | undefined): number | undefined {
+  return a === undefined || b === undefined ? (a ?? b) : Math.min(a, b);
 }

@@ -7,6 +7,7 @@
 
 import { DELAY_WINDOW_TIMING } from "../../../base/timing/pegasus.ts";
 import type { PathEstimate } from "./path-estimator.ts";
+import type { TcpSample } from "./tcp-sample.ts";
 
 const ALLOWANCE = {
   leastMs: 22,
@@ -34,6 +35,7 @@ const EXTRA_SEGMENTS = 3;
 const FEWEST_SEGMENTS = 4;
 /** The window shrinks by at most this share of the delivered bytes. So it halves in a round trip, and an outage does not change it. */
 const SHRINK_SHARE = 0.5;
+const DRAINING_SHRINK_SHARE = 1.5;
 
 export class DelayWindow {
   #bytes: number | undefined;
@@ -45,8 +47,13 @@ export class DelayWindow {
     this.#bytes = undefined;
   }
 
+  /** Whether the window has no room for a write, which has at least two segments. */
+  isFull({ inFlightBytes, unsentBytes, segmentBytes }: TcpSample): boolean {
+    return this.#bytes !== undefined && inFlightBytes + unsentBytes + 2 * segmentBytes > this.#bytes;
+  }
+
   /** Returns undefined until the link's queue has exceeded the allowance, or the floor has shifted. */
-  next(path: PathEstimate): number | undefined {
+  next(path: PathEstimate, isDraining: boolean): number | undefined {
     const { sample, roundTrip, flight, fullness } = path;
     if (roundTrip.isShifted) this.#bytes = this.#afterShift(path);
     const longestMs = this.#longestMs(path);
@@ -55,7 +62,9 @@ export class DelayWindow {
       const fittingBytes = flight.bytesPerMs * targetMs + EXTRA_SEGMENTS * sample.segmentBytes;
       // Without a queue, a low rate only means that the link had little to send.
       const isTooLarge = roundTrip.currentMs > targetMs || fullness === "dropping";
-      const shrinkBytes = isTooLarge ? SHRINK_SHARE * flight.deliveredBytes : 0;
+      // After a drain, a window that is still too large would fill the queue again.
+      const share = isDraining && !roundTrip.isShifted ? DRAINING_SHRINK_SHARE : SHRINK_SHARE;
+      const shrinkBytes = isTooLarge ? share * flight.deliveredBytes : 0;
       if (this.#bytes !== undefined) this.#bytes = Math.max(fittingBytes, this.#bytes - shrinkBytes);
       else if (isTooLarge && roundTrip.isQueued) this.#bytes = fittingBytes;
     }

@@ -24,7 +24,7 @@ export class DeliveryMeter {
   #start: { readonly atMs: number; readonly segments: number; readonly lost: number } | undefined;
   #fullness: Fullness = "no";
   #emptyAtMs = 0;
-  /** The latest period in which data always waited in the kernel. */
+  /** The latest period in which data always waited to be sent. */
   #backlog = { fromMs: Number.NEGATIVE_INFINITY, untilMs: Number.NEGATIVE_INFINITY };
 
   /** The verdict of the last measurement. Before it, the round trip dates from an earlier transfer. */
@@ -38,9 +38,12 @@ export class DeliveryMeter {
     this.#fullness = "no";
   }
 
-  /** Call it every few milliseconds while the link has data. Returns a delivery when a measurement is complete. */
-  read(sample: TcpSample, roundTrip: RoundTrip, nowMs: number): Delivery | undefined {
-    if (sample.unsentBytes > 0) this.#noteBacklog(nowMs);
+  /**
+   * Call it every few milliseconds while the link has data. Returns a delivery when a measurement is complete.
+   * @param isHolding whether Pegasus holds data back, because the link's own window is full.
+   */
+  read(sample: TcpSample, roundTrip: RoundTrip, nowMs: number, isHolding: boolean): Delivery | undefined {
+    if (sample.unsentBytes > 0 || isHolding) this.#noteBacklog(nowMs);
     if (!roundTrip.isQueued) this.#emptyAtMs = nowMs;
     const hasProgress = sample.deliveredSegments !== this.#deliveredSegments;
     this.#deliveredSegments = sample.deliveredSegments;

@@ -39,7 +39,9 @@ export class FlightMeter {
     const deliveredBytes = segmentsBetween(previous, present) * sample.segmentBytes;
 
     this.#stallMs *= Math.exp((previous.atMs - nowMs) / FLIGHT_METER_TIMING.stallFadesMs);
-    if (deliveredBytes > 0) {
+    // Nothing samples the end of a transfer, so its last delivery is noticed only when the next transfer begins.
+    const wasWatched = nowMs - previous.atMs <= FLIGHT_METER_TIMING.longestStallMs;
+    if (deliveredBytes > 0 && wasWatched) {
       const stallMs = nowMs - (this.#progressAtMs ?? nowMs) - this.#previousRoundTripMs;
       this.#stallMs = Math.max(this.#stallMs, Math.min(FLIGHT_METER_TIMING.longestStallMs, stallMs));
     }

@@ -25,7 +25,7 @@ const TRANSFER_BYTES = 1024;
 /** BBR's window while it measures the round trip. That is less than a new connection has, however slow the path is. */
 const MEASURING_SEGMENTS = 4;
 
-const isStarting = ({ gain }: BbrModel): boolean => gain === 0 || gain > STARTUP_GAIN;
+export const isStarting = ({ gain }: BbrModel): boolean => gain === 0 || gain > STARTUP_GAIN;
 
 export class Pacing {
   #transferredAtMs = Number.NEGATIVE_INFINITY;

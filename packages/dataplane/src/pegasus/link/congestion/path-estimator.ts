@@ -32,10 +32,13 @@ export class PathEstimator {
     this.#rate = rate;
   }
 
-  /** Call it before the first write after a pause, and every few milliseconds while the link has data. */
-  update(sample: TcpSample, nowMs: number): PathEstimate {
+  /**
+   * Call it before the first write after a pause, and every few milliseconds while the link has data.
+   * @param isHolding whether Pegasus holds data back, because the link's own window is full.
+   */
+  update(sample: TcpSample, nowMs: number, isHolding = false): PathEstimate {
     const roundTrip = this.#roundTrips.update(sample, this.#rate.bytesPerMs, nowMs);
-    const delivery = this.#deliveries.read(sample, roundTrip, nowMs);
+    const delivery = this.#deliveries.read(sample, roundTrip, nowMs, isHolding);
     const { fullness } = this.#deliveries;
     // Behind a neighbour's queue, a delivery only shows this link's share of the path.
     const isShare = roundTrip.isShifted && fullness === "queuing";

@@ -1,6 +1,7 @@
 /** Each test compares a link with CUBIC, with stock BBR or with the physical limit, on the same path and on virtual time. */
 import { describe, expect, test } from "vitest";
 import { CongestionController } from "../../../../src/pegasus/link/congestion/controller.ts";
+import { PathEstimator } from "../../../../src/pegasus/link/congestion/path-estimator.ts";
 import { BbrSender, CubicSender, knownRate, LinkSender, mbitOf } from "./senders.ts";
 import { mobileRate, type Path, queueOf, run, segmentsPerMsOf } from "./simulated-path.ts";
 import { Tcp } from "./simulated-tcp.ts";
@@ -83,7 +84,44 @@ test("a neighbour's queue does not lower the path's known rate", () => {
   expect(mbitOf(link.rate.bytesPerMs)).toBeCloseTo(10, 0);
 });
 
+describe("in a queue that is too short to show as a delay", () => {
+  const path = pathOf(50, 160, 15);
+
+  test("a neighbour gets more than beside stock BBR", () => {
+    const [besideLink, besideBbr] = [new LinkSender({ handshakeMs: 160 }), new BbrSender({ handshakeMs: 160 })].map(
+      (sender) => {
+        const neighbour = new CubicSender({ handshakeMs: 160, fromMs: 3000 });
+        run(path, [sender, neighbour], { untilMs: 60_000 });
+        return neighbour.tcp.delivered;
+      },
+    );
+    expect(besideLink).toBeGreaterThan(1.5 * (besideBbr ?? 0));
+  });
+
+  test("a link alone keeps nine tenths of BBR's rate, also after the path's rate has doubled", () => {
+    for (const mbit of [() => 50, (ms: number) => (ms < 10_000 ? 25 : 50)]) {
+      const deliveredBy = (sender: BbrSender) => {
+        run({ ...path, mbit }, [sender], { untilMs: 90_000 });
+        return sender.tcp.delivered;
+      };
+      const link = deliveredBy(new LinkSender({ handshakeMs: 160 }));
+      expect(link).toBeGreaterThan(0.9 * deliveredBy(new BbrSender({ handshakeMs: 160 })));
+    }
+  });
+
+  test("a yielding link overflows the queue less than half as often as BBR", () => {
+    const droppedBy = (sender: BbrSender) => run(pathOf(6, 40, 8), [sender]).dropped;
+    expect(droppedBy(yieldingLink(40))).toBeLessThan(0.5 * droppedBy(new BbrSender({ handshakeMs: 40 })));
+  });
+});
+
 describe("a yielding link", () => {
+  test("learns a rate that has fallen, although its own window keeps the kernel's backlog empty", () => {
+    const link = yieldingLink(40);
+    run({ ...pathOf(12, 40, 40), mbit: (ms: number) => (ms < 10_000 ? 12 : 2) }, [link]);
+    expect(mbitOf(link.rate.bytesPerMs)).toBeCloseTo(2, 0);
+  });
+
   test.each([1, 2, 3, 4])("halves BBR's queue on a mobile uplink, at most of its rate (seed %i)", (seed) => {
     const path = { mbit: mobileRate(seed, 6), roundTripMs: 50, queueSegments: 260, jitterMs: 5, seed };
     const link = alone(path, yieldingLink(50));
@@ -151,6 +189,15 @@ describe.each([
     run({ ...pathOf(mbit, handshakeMs, queueMs), loss: 0.03 }, [link], { untilMs: 40_000 });
     expect(mbitOf(link.rate.bytesPerMs)).toBeGreaterThan(mbit / 2);
   });
+});
+
+test("the pause after a transfer is not a stall of the path", () => {
+  const estimator = new PathEstimator(knownRate(10, 50));
+  const idle = { ...new Tcp(50).sample(0), sentBytes: 4000, acknowledgedBytes: 4000, deliveredSegments: 3 };
+  const last = { ...idle, isIdle: false, inFlightBytes: 2000, acknowledgedBytes: 2000, deliveredSegments: 2 };
+  estimator.update({ ...last, deliveredSegments: 1 }, 0);
+  estimator.update(last, 5);
+  expect(estimator.update(idle, 2000).flight.stallMs).toBe(0);
 });
 
 test("a link without BBR keeps its algorithm and its pace", () => {
