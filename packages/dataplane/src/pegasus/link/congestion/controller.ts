@@ -57,7 +57,7 @@ export class CongestionController {
 
   /** Call it before the first write after a pause, and every few milliseconds while the link has data. */
   next({ sample, model, writeBytes, isYielding, nowMs, wallClockMs }: Observation): Decision {
-    const path = this.#estimator.update(sample, nowMs, this.#window.isFull(sample));
+    const path = this.#estimator.update(sample, nowMs, { isHolding: this.#window.isFull(sample), isYielding });
     this.#hasBbr ||= model !== undefined;
     // The delay window takes over from BBR. Other algorithms do not depend on the minimum round trip.
     const isTakenOver = this.#hasBbr && path.roundTrip.isShifted;

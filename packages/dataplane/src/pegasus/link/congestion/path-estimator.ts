@@ -18,6 +18,14 @@ export interface PathEstimate {
   readonly fullness: Fullness;
 }
 
+export interface LinkState {
+  /** Whether Pegasus holds data back, because the link's own window is full. */
+  readonly isHolding: boolean;
+  readonly isYielding: boolean;
+}
+
+const UNCONTROLLED: LinkState = { isHolding: false, isYielding: false };
+
 export class PathEstimator {
   readonly #rate: PathRate;
   readonly #roundTrips = new RoundTripEstimator();
@@ -32,12 +40,9 @@ export class PathEstimator {
     this.#rate = rate;
   }
 
-  /**
-   * Call it before the first write after a pause, and every few milliseconds while the link has data.
-   * @param isHolding whether Pegasus holds data back, because the link's own window is full.
-   */
-  update(sample: TcpSample, nowMs: number, isHolding = false): PathEstimate {
-    const roundTrip = this.#roundTrips.update(sample, this.#rate.bytesPerMs, nowMs);
+  /** Call it before the first write after a pause, and every few milliseconds while the link has data. */
+  update(sample: TcpSample, nowMs: number, { isHolding, isYielding }: LinkState = UNCONTROLLED): PathEstimate {
+    const roundTrip = this.#roundTrips.update(sample, this.#rate.bytesPerMs, nowMs, isYielding);
     const delivery = this.#deliveries.read(sample, roundTrip, nowMs, isHolding);
     const { fullness } = this.#deliveries;
     // Behind a neighbour's queue, a delivery only shows this link's share of the path.
@@ -52,7 +57,7 @@ export class PathEstimator {
 
   /** Call it when the link has paused until its own queue was empty. */
   noteDrained(sample: TcpSample): void {
-    this.#roundTrips.measureFloor(sample);
+    this.#roundTrips.measureFloor(sample, "drain");
   }
 
   /** Call it before the first write of a transfer. */

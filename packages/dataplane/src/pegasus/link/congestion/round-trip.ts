@@ -45,6 +45,7 @@ interface Mark {
 
 /** A measurement of the floor. */
 interface Measurement {
+  readonly follows: "pause" | "drain";
   readonly fromBytes: number;
   readonly lostSegments: number;
   /** The bounds of the shortest time until a mark was acknowledged. */
@@ -68,8 +69,9 @@ export class RoundTripEstimator {
   /**
    * Call it before the first write after a pause, and every few milliseconds while the link has data.
    * @param bytesPerMs the path's known rate, or 0.
+   * @param isYielding whether a false shift would fill a call's queue.
    */
-  update(sample: TcpSample, bytesPerMs: number, nowMs: number): RoundTrip {
+  update(sample: TcpSample, bytesPerMs: number, nowMs: number, isYielding: boolean): RoundTrip {
     const leastMs = sample.leastRoundTripMs;
     const burstMs = bytesPerMs > 0 ? (NOISE.segments * sample.segmentBytes) / bytesPerMs : 0;
     const noiseMs = Math.max(ROUND_TRIP_TIMING.noiseMs, NOISE.roundTripShare * leastMs) + burstMs;
@@ -79,18 +81,21 @@ export class RoundTripEstimator {
     this.#meanMs += Math.min(1, (nowMs - this.#sampledAtMs) / ROUND_TRIP_TIMING.meanMs) * (currentMs - this.#meanMs);
     this.#sampledAtMs = nowMs;
 
+    const shiftedFromMs = (this.#isShifted ? SHIFT.endsAt : SHIFT.beginsAt) * leastMs + noiseMs;
+    // After a pause, the link waits behind the first bytes of its own transfer, which channel 0 has carried.
+    const needsDrain = isYielding && !this.#isShifted && this.#measurement?.follows === "pause";
     const measuredMs = this.#takeMeasurement(sample, nowMs);
-    if (measuredMs === undefined) this.#floorMs = Math.max(leastMs, Math.min(this.#floorMs, this.#meanMs));
+    if (measuredMs === undefined || (needsDrain && measuredMs > shiftedFromMs))
+      this.#floorMs = Math.max(leastMs, Math.min(this.#floorMs, this.#meanMs));
     else {
       this.#floorMs = measuredMs > leastMs + noiseMs ? measuredMs : leastMs;
       this.#meanMs = Math.max(this.#meanMs, this.#floorMs);
     }
-    if (sample.isIdle) this.measureFloor(sample);
+    if (sample.isIdle) this.measureFloor(sample, "pause");
 
     // A floor above the minimum comes from jitter or from a neighbour, and varies itself.
     const floorMs = this.#floorMs;
     const queuedFromMs = floorMs + noiseMs + NOISE.floorShare * (floorMs - leastMs);
-    const shiftedFromMs = (this.#isShifted ? SHIFT.endsAt : SHIFT.beginsAt) * leastMs + noiseMs;
     this.#isShifted = floorMs > shiftedFromMs;
     return {
       currentMs,
@@ -106,9 +111,10 @@ export class RoundTripEstimator {
   }
 
   /** Call it when the link has no queue of its own. The next segments then measure the floor. */
-  measureFloor({ sentBytes, lostSegments }: TcpSample): void {
+  measureFloor({ sentBytes, lostSegments }: TcpSample, follows: Measurement["follows"]): void {
     const unknown = Number.POSITIVE_INFINITY;
     this.#measurement = {
+      follows,
       fromBytes: sentBytes,
       lostSegments,
       atLeastMs: unknown,
