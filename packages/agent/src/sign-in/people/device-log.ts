@@ -1,5 +1,6 @@
 /** Writes this gateway's log of added and ended devices, and finds the devices that its records of people lack. */
 import { randomBytes } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { LIMITS, type LiveRecord } from "@arctic/core";
 import { DEVICE_LOG, DEVICE_LOG_RECORDS, type DeviceLogBody, deviceLogIn, type LogEntry } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -31,7 +32,7 @@ export class DeviceLog {
     const current = this.#current && { id: this.#current.id, body: extended(this.#current.body) };
     const continues =
       current !== undefined &&
-      this.#current?.body.delegation?.version === delegation?.version &&
+      isDeepStrictEqual(this.#current?.body.delegation, delegation) &&
       Buffer.byteLength(JSON.stringify(current.body)) <= MAX_BODY_BYTES;
     const next = continues ? current : { id: this.#freeId(), body: extended({}) };
     const { rejection } = this.#peer.write(DEVICE_LOG, next.id, jsonFromBody(next.body));
@@ -41,8 +42,11 @@ export class DeviceLog {
 
   /** The devices that people have recently added here, and that nobody has ended. The last change of a label counts. */
   recent(): LogEntry[] {
-    const { policy, clock } = this.#peer;
-    const logs = this.#records().flatMap((record) => (policy.isInterrupted(record) ? [] : (deviceLogIn(record) ?? [])));
+    const { policy, clock, node } = this.#peer;
+    const logs = this.#records()
+      .flatMap((record) => (policy.isInterrupted(record) ? [] : (deviceLogIn(record) ?? [])))
+      // A merge leaves the delegation's versions behind, so an interruption of an earlier cluster's log would not show.
+      .filter(({ delegation }) => delegation?.cluster_id === node.cluster.id);
     const entries = logs.flatMap(({ added, ended }) => [...ended, ...added]);
     const latest = new Map(entries.map((entry) => [`${entry.person} ${entry.device.label}`, entry]));
     return [...latest.values()].filter(
