@@ -9,17 +9,28 @@ export interface Result {
   readonly stderr: string;
 }
 
+/** The error code of a command that was cut off. */
+export const INTERRUPTED = "INTERRUPTED";
+
 const config = await loadConfig();
 
-/** Runs the CLI with the arguments that follow `arctic`. Throws if the command has an internal error. */
-export async function runCli(words: readonly string[]): Promise<Result> {
+/**
+ * Runs the CLI with the arguments that follow `arctic`. Throws if the command has an internal error.
+ * @param cutAt the number of the message on stderr that ends the command, as Ctrl-C would.
+ */
+export async function runCli(words: readonly string[], cutAt = Number.POSITIVE_INFINITY): Promise<Result> {
   const idLength = config.findCommand(words.slice(0, 2).join(":")) === undefined ? 1 : 2;
+  let messages = 0;
   const stdout = capture(process.stdout);
-  const stderr = capture(process.stderr);
+  const stderr = capture(process.stderr, () => {
+    messages += 1;
+    if (messages === cutAt) throw new Error("interrupted");
+  });
   try {
     await config.runCommand(words.slice(0, idLength).join(":"), words.slice(idLength));
     return { stdout: stdout.text(), stderr: stderr.text() };
   } catch (error) {
+    if (messages >= cutAt) return { error: INTERRUPTED, stdout: stdout.text(), stderr: stderr.text() };
     if (!(error instanceof Failure)) throw error;
     return { error: error.code, stdout: stdout.text(), stderr: stderr.text() + error.message };
   } finally {
@@ -29,10 +40,11 @@ export async function runCli(words: readonly string[]): Promise<Result> {
   }
 }
 
-function capture(stream: NodeJS.WriteStream): { text(): string; release(): void } {
+function capture(stream: NodeJS.WriteStream, beforeWrite = (): void => {}): { text(): string; release(): void } {
   const { write } = stream;
   let text = "";
   stream.write = (chunk: string | Uint8Array, ...rest: unknown[]): boolean => {
+    beforeWrite();
     text += Buffer.from(chunk).toString();
     const onWritten = rest.at(-1);
     if (typeof onWritten === "function") queueMicrotask(() => onWritten());

@@ -3,7 +3,7 @@
  * of that state. The sides of a partition take turns: while operators work on one side, the agents on the other side
  * are stopped.
  */
-import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -17,6 +17,10 @@ export const OPERATORS = ["ana", "ben", "eva"] as const;
 export const LEAVER = "lea";
 /** The operator who replaces and revokes hosts. No recovery undoes this operator's decisions, so the hosts stay members. */
 export const CARETAKER = "ivo";
+/** A colleague who may change hosts, but no access. */
+export const HOSTS_ONLY = "max";
+/** An admin of both this cluster and the older cluster. */
+export const MERGER = "mia";
 /** Outside the folder that `reset` empties. */
 export const LICENSE_KEY = "../license.key";
 
@@ -32,25 +36,35 @@ export class Cluster {
   /** The time at which each history begins, well after the cluster was formed. */
   readonly beginsAt = Math.ceil(this.clock.now() / 1000) * 1000 + 3_600_000;
   readonly #folder = mkdtempSync(join(MEMORY_FOLDER, "arctic-revocation-"));
-  readonly hq = new Site("hq", this.#folder, this.clock);
-  readonly sites = [this.hq, ...["north", "south"].map((name) => new Site(name, this.#folder, this.clock))];
+  readonly hq = new Site("hq", "10.1.0.1/24", this.#folder, this.clock);
+  readonly sites = [
+    this.hq,
+    ...["north", "south"].map((name, at) => new Site(name, `10.${2 + at}.0.1/24`, this.#folder, this.clock)),
+  ];
+  /** The only host of an older cluster. It runs only for a merge. */
+  readonly older = new Site("west", "10.4.0.1/24", this.#folder, this.clock);
   people = new People([]);
 
   get running(): Site[] {
     return this.sites.filter(({ isRunning }) => isRunning);
   }
 
+  get #allSites(): Site[] {
+    return [...this.sites, this.older];
+  }
+
   /** Forms the cluster. From then on, the process works in a folder that `reset` empties. */
   async form(): Promise<void> {
     process.env.XDG_CACHE_HOME = join(this.#folder, "cache");
     this.#enterEmptyFolder();
-    for (const site of this.sites) await site.start();
+    for (const site of this.#allSites) await site.start();
     const must = async (line: string, site = this.hq, operator = "founder"): Promise<{ ticket?: string }> => {
       const { error, stdout, stderr } = await this.run(operator, site, line, `https://${site.address}`);
       if (error !== undefined) throw new Error(`the cluster could not be formed: ${stderr}`);
       return JSON.parse(stdout);
     };
     const hostFlags = ({ name }: Site): string => `--name ${name} --recovery-token-file ${name}/recovery.token`;
+    await must(`init ${hostFlags(this.older)} --license-key ../older.key`, this.older, MERGER);
     const peers = [await peerStartedBy(() => must(`init ${hostFlags(this.hq)} --license-key ${LICENSE_KEY}`))];
     for (const site of this.sites.slice(1))
       peers.push(
@@ -60,27 +74,30 @@ export class Cluster {
     await must("networks add 10.1.0.0/24 --name office --peer hq");
     await must("networks add 10.2.0.0/24 --name plant --peer north");
     await must("devices range 10.99.0.0/24");
-    for (const name of [...OPERATORS, CARETAKER])
-      await must(`login ${(await must(`credentials invite --name ${name} --role admin`)).ticket}`, this.hq, name);
+    for (const name of [...OPERATORS, CARETAKER, MERGER, HOSTS_ONLY]) {
+      const rights = name === HOSTS_ONLY ? "--scopes peers.read,peers.write" : "--role admin";
+      await must(`login ${(await must(`credentials invite --name ${name} ${rights}`)).ticket}`, this.hq, name);
+    }
     this.people = await enrolPeople(peers, (line) => must(line, this.hq, CARETAKER).then(() => this.converge()));
     await must(`credentials create --name ${LEAVER}`, this.hq, OPERATORS[0]);
     await this.converge();
-    await this.stop(this.sites);
-    for (const { name, stateDir } of this.sites) cpSync(stateDir, join(this.#folder, name), { recursive: true });
+    await this.stop(this.#allSites);
+    for (const { name, stateDir } of this.#allSites) cpSync(stateDir, join(this.#folder, name), { recursive: true });
   }
 
   /** Restores the state after `form`, and starts all agents. */
   async reset(): Promise<void> {
-    await this.stop(this.sites);
+    await this.stop(this.#allSites);
     this.#enterEmptyFolder();
     this.setTime(this.beginsAt);
     this.people.beginHistory();
-    for (const site of this.sites) {
+    for (const site of this.#allSites) {
       mkdirSync(site.stateDir, { mode: 0o700 });
       cpSync(join(this.#folder, site.name), site.stateDir, { recursive: true });
       site.skewMs = 0;
-      await site.start();
+      site.isBehindNat = false;
     }
+    await this.start(this.sites);
     await this.converge();
   }
 
@@ -93,13 +110,13 @@ export class Cluster {
     return this.runLocally(operator, site, `${line} --url ${url} --timeout 90`);
   }
 
-  /** Runs a command line without naming an agent. */
-  async runLocally(operator: string, site: Site, line: string): Promise<Result> {
-    const flags = ["--config", this.#configOf(operator)];
+  /** Runs a command line without naming an agent. `cutAt` is as for {@link runCli}. */
+  async runLocally(operator: string, site: Site, line: string, cutAt?: number): Promise<Result> {
+    const flags = ["--config", this.configOf(operator)];
     const { now } = Date;
     Date.now = site.clock.now;
     try {
-      return await this.#whileTimePasses(runCli([...line.split(" "), ...flags, "--yes", "--json"]));
+      return await this.#whileTimePasses(runCli([...line.split(" "), ...flags, "--yes", "--json"], cutAt));
     } finally {
       Date.now = now;
     }
@@ -108,11 +125,11 @@ export class Cluster {
   /** Copies an operator's configuration for the rest of the history. Returns the operator name of the copy. */
   copyConfig(operator: string, name: string): string {
     const copy = `current/${name}`;
-    cpSync(this.#configOf(operator), this.#configOf(copy));
+    cpSync(this.configOf(operator), this.configOf(copy));
     return copy;
   }
 
-  #configOf(operator: string): string {
+  configOf(operator: string): string {
     return join(this.#folder, `${operator}.yaml`);
   }
 
@@ -126,11 +143,24 @@ export class Cluster {
     if (this.running.length === 1) this.clock.pass(10_000);
   }
 
+  /** Restarts a site from its files as they were while its agent ran. Writes that the kernel had not synced survive. */
+  async cutPower(site: Site): Promise<void> {
+    const disk = `${site.stateDir}.cut`;
+    mkdirSync(disk, { mode: 0o700 });
+    cpSync(site.stateDir, disk, { recursive: true });
+    await this.stop([site]);
+    rmSync(site.stateDir, { recursive: true });
+    renameSync(disk, site.stateDir);
+    await this.start([site]);
+  }
+
   /** Waits until the running agents have the same records. */
   async converge(): Promise<void> {
     const hasConverged = await this.waitUntil(async () => {
-      const statuses = await Promise.all(this.running.map(({ client }) => client.getStatus()));
-      const isLinked = statuses.every(({ totals }) => totals.connected === statuses.length - 1);
+      const { running } = this;
+      const statuses = await Promise.all(running.map(({ client }) => client.getStatus()));
+      const linksOf = (site: Site) => running.filter((one) => one !== site && !(one.isBehindNat && site.isBehindNat));
+      const isLinked = running.every((site, at) => (statuses[at]?.totals.connected ?? 0) >= linksOf(site).length);
       return isLinked && new Set(statuses.map(({ hashes }) => JSON.stringify(hashes))).size === 1;
     });
     if (!hasConverged) throw new Error("the running agents do not converge");
@@ -168,8 +198,8 @@ export class Cluster {
   }
 
   async remove(): Promise<void> {
-    await this.stop(this.sites);
-    for (const site of this.sites) site.close();
+    await this.stop(this.#allSites);
+    for (const site of this.#allSites) site.close();
     process.chdir(tmpdir());
     rmSync(this.#folder, { recursive: true, force: true });
   }

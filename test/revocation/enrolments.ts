@@ -16,6 +16,7 @@ import { type Choice, requireSuccess, type Steps } from "./steps.ts";
 
 const TOKEN_LENGTH = 43;
 const MOST_LABELS = 3;
+const RETRY_MS = 10_000;
 
 // A provider would refuse sign-ins on virtual time, so a cookie with a person's id is that person's session.
 Sessions.prototype.find = (id) =>
@@ -69,7 +70,13 @@ export class Enrolments {
     this.#steps.log.push(
       `${device.person.name} on the page of ${site.name}: ${action} ${label} ${key?.slice(0, 8) ?? ""}`,
     );
-    const answer = await askPage(port, device.person.id, `/api/devices${path}`, key && { label, public_key: key });
+    const ask = () => askPage(port, device.person.id, `/api/devices${path}`, key && { label, public_key: key });
+    let answer = await ask();
+    // A gateway that has just started asks the person to try again in a minute.
+    if (answer.text.includes("gateway_unavailable")) {
+      this.#cluster.clock.pass(RETRY_MS);
+      answer = await ask();
+    }
     if (action === "new key" && people.isSuspended(device, known)) {
       if (!answer.text.includes("device_suspended")) throw new Violation("a suspended device gets a file", answer.text);
       return this.#steps.judge.checkSites();

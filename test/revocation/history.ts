@@ -1,14 +1,16 @@
 /** Generates the steps of a history from its seed, and plays them until the first violation. */
 
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
+import { Branches } from "./branches.ts";
 import type { Cluster } from "./cluster.ts";
 import { Enrolments } from "./enrolments.ts";
 import { Hosts } from "./hosts.ts";
 import { Violation } from "./judge.ts";
+import { merge } from "./merge.ts";
 import { isExpired, SUSPENDED } from "./model.ts";
 import { Recovery } from "./recovery.ts";
 import { type Choice, Steps } from "./steps.ts";
-import { DEVICES, ITEMS, type Item } from "./subjects.ts";
+import { DEVICES, IMPORTED, ITEMS, type Item } from "./subjects.ts";
 
 export interface Played {
   readonly log: readonly string[];
@@ -19,7 +21,11 @@ export interface Played {
 
 const STEPS = 14;
 const RECOVERY_STEPS = 7;
-/** The share of histories that end with a single gateway. */
+const NAT_STEPS = 8;
+/** The share of histories whose branches move behind NAT, and the share of those that end with a merge. */
+const NAT_SHARE = 0.4;
+const MERGE_SHARE = 0.5;
+/** The share of the other histories that end with a single gateway. */
 const LONE_SHARE = 0.25;
 /** The share of steps after which a person or an operator changes an enrolled device. */
 const ENROLMENT_SHARE = 0.3;
@@ -68,6 +74,7 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
     yield pickByWeight(random, choices);
   }
   yield ["heal", 1, () => steps.connect(cluster.sites)];
+  if (random.next() < NAT_SHARE) return yield* natSteps(cluster, steps, items, random);
   const recovery = new Recovery(cluster, steps, random.fork());
   yield ["revoke leaver", 1, () => recovery.revokeLeaver()];
   for (let count = 0; count < RECOVERY_STEPS; count += 1) {
@@ -79,6 +86,18 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
     ]);
   }
   if (random.next() < LONE_SHARE) yield* loneSteps(cluster, steps, hosts, random);
+}
+
+function* natSteps(cluster: Cluster, steps: Steps, items: readonly Item[], random: Random): Generator<Choice> {
+  const branches = new Branches(cluster, steps, random.fork());
+  yield ["move behind NAT", 1, () => branches.begin()];
+  for (let count = 0; count < NAT_STEPS; count += 1) {
+    const restore: Choice = ["restore", steps.hasBackup ? 3 : 0, () => steps.restore()];
+    const ofItems = itemChoices(steps, random.pick(items) as Item);
+    yield pickByWeight(random, [...ofItems, restore, ...branches.choices]);
+  }
+  yield ["heal", 1, () => branches.heal()];
+  if (random.next() < MERGE_SHARE) yield ["merge", 1, () => merge(cluster, steps, random).then(() => branches.check())];
 }
 
 /** The cluster shrinks to one gateway, which is then restored twice. */
@@ -103,6 +122,7 @@ function itemChoices(steps: Steps, item: Item): Choice[] {
   if (present === undefined)
     return [
       ["add", 5, () => steps.add(item)],
+      ["import", item === IMPORTED ? 12 : 0, () => steps.importFile()],
       ["reinstate", hasFormerKey ? 4 : 0, () => steps.reinstate(item)],
     ];
   return [
@@ -126,6 +146,7 @@ function clusterChoices({ clock }: Cluster, steps: Steps, hosts: Hosts): Choice[
     ["backup", 1, () => steps.backUp()],
     ["restore", steps.hasBackup ? 2 : 0, () => steps.restore()],
     ["replace", 3, () => hosts.replace()],
+    ["power cut", 2, () => steps.cutPower()],
     ["wait", 2, () => steps.waitAnHour()],
     ["skew", 4, () => steps.skewClock()],
     ["expire", expiring.some((value) => !isExpired(value, clock.now())) ? 15 : 0, () => steps.waitAnHour()],

@@ -168,7 +168,7 @@ export class Judge {
         throw new Violation("a gateway admits the wrong keys", `${site.name}: [${site.admittedKeys}], not [${keys}]`);
       const lapsed = (await site.client.allPeople()).find(({ leases }) => leases.some(({ is_active }) => !is_active));
       if (lapsed !== undefined)
-        throw new Violation("a lease does not cover all gateways", `${lapsed.name} at ${site.name}`);
+        throw new Violation("a lease does not cover all gateways", `at ${site.name}: ${JSON.stringify(lapsed)}`);
     }
   }
 

@@ -3,7 +3,16 @@
  * The model imports nothing from the product and reads no clock. If concurrent edits conflict, it accepts any of them.
  */
 
-export type Kind = "device" | "rule" | "network" | "person" | "suspension" | "enrolment" | "key" | "delegation";
+export type Kind =
+  | "device"
+  | "rule"
+  | "network"
+  | "person"
+  | "suspension"
+  | "enrolment"
+  | "key"
+  | "delegation"
+  | "credential";
 export type Subject = `${Kind} ${string}`;
 
 export interface Value {

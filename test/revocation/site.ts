@@ -30,6 +30,8 @@ export class Site {
   readonly clock: Clock;
   /** How far this site's clock is ahead. */
   skewMs = 0;
+  /** If true, only the site's own operator reaches the agent. */
+  isBehindNat = false;
   readonly #socketPath: string;
   readonly #dataplane: ScriptedDataplane;
   /** Holds the site's port while the agent is stopped, so that no other test can take the port. */
@@ -37,7 +39,8 @@ export class Site {
   #running: Running | undefined;
   #lastPeerId: PeerId | undefined;
 
-  constructor(name: string, folder: string, clock: Clock) {
+  /** @param lanAddress the gateway's address in its LAN, with the prefix length. */
+  constructor(name: string, lanAddress: string, folder: string, clock: Clock) {
     this.name = name;
     this.stateDir = join(folder, "current", name);
     this.clock = {
@@ -46,8 +49,9 @@ export class Site {
       every: (ms, callback) => repeat(clock, ms, callback),
     };
     this.#socketPath = join(folder, `${name}.sock`);
-    this.#dataplane = startScriptedDataplane(this.#socketPath, reportWith([]));
+    this.#dataplane = startScriptedDataplane(this.#socketPath, reportWith([lanAddress]));
     this.#dataplane.devicePort = 51_820;
+    this.#dataplane.deviceReport = { can_import: true };
     subscribe(REQUEST_CHANNEL, this.#setDateHeader);
   }
 
@@ -58,6 +62,11 @@ export class Site {
   /** The agent's API over plain HTTP, because TLS handshakes would take most of a command's time. */
   get url(): string {
     return urlOf(this.#requireRunning().agent);
+  }
+
+  /** The agent's API over TLS, also behind NAT. */
+  get localUrl(): string {
+    return this.url.replace("http:", "https:");
   }
 
   /** The id of the site's present host, or of its last host if the agent is stopped. */
@@ -140,7 +149,7 @@ export class Site {
   }
 
   #forward(outer: Socket): void {
-    if (this.#running === undefined) {
+    if (this.#running === undefined || this.isBehindNat) {
       outer.destroy();
       return;
     }

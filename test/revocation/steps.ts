@@ -1,5 +1,6 @@
 /** The kinds of steps in a history. Each step acts on the cluster, and tells the judge what result to expect. */
-import { rmSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { rmSync, writeFileSync } from "node:fs";
 import type { Random } from "@arctic/testkit/base/random.ts";
 import type { Change } from "../../packages/agent/src/api/client/index.ts";
 import { backUp } from "../../packages/agent/src/storage/state/backup.ts";
@@ -19,7 +20,7 @@ import {
   type Value,
 } from "./model.ts";
 import type { Site } from "./site.ts";
-import { ITEMS, type Item, valueFrom } from "./subjects.ts";
+import { IMPORTED, ITEMS, type Item, serverFileWith, valueFrom } from "./subjects.ts";
 
 /** Steps begin at fixed times, so that the same edit wins in each run of a seed. */
 const STEP_MS = 30_000;
@@ -78,6 +79,19 @@ export class Steps {
     const setting = item.setting(this.#serial);
     const wireguardKey = Buffer.from(key, "base64url").toString("base64");
     return this.#write(item, `${item.add} --dns ${setting} --public-key ${wireguardKey}`, () => ({ setting, key }));
+  }
+
+  /** Imports a server's file at its gateway. The file has a new key, or a former key that must not return. */
+  async importFile(): Promise<void> {
+    const { subject, gateway, group } = IMPORTED;
+    const site = this.#cluster.running.find(({ name }) => name === gateway);
+    if (site === undefined) return;
+    const formerKeys = [...this.judge.known].flatMap((write) => (write.subject === subject && write.value?.key) || []);
+    const key = this.#pick([createHash("sha256").update(`${this.#serial}`).digest("base64url"), ...formerKeys]);
+    writeFileSync("wg0.conf", serverFileWith(key));
+    const expected = new Map([[subject, this.#bulkOutcomes(subject, { setting: group, key })]]);
+    requireSuccess(await this.#run(site, `devices import wg0.conf --group ${group}`, `key ${key.slice(0, 8)}`));
+    await this.judge.checkCommand(site, expected);
   }
 
   edit(item: Item, present: Value): Promise<void> {
@@ -211,6 +225,15 @@ export class Steps {
     await this.#cluster.start([site]);
     await this.judge.checkSites();
     return told;
+  }
+
+  /** A site loses its power, and starts again. */
+  async cutPower(): Promise<void> {
+    const site = this.#pick(this.#cluster.running);
+    this.log.push(`the power fails at ${site.name}`);
+    await this.#cluster.cutPower(site);
+    this.#interrupted.add(site);
+    await this.judge.checkSites();
   }
 
   get hasBackup(): boolean {

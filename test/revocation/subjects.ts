@@ -15,8 +15,15 @@ export interface Item {
   setting(serial: number): string;
 }
 
+/** The device that a WireGuard server's file also has. Its gateway has no other device, and so can take the server's key. */
+export const IMPORTED = { ...device("tablet", "south", "10.99.0.30"), group: "imported" } as const;
+
 /** There are few subjects, so that operators often change the same subject. */
-export const DEVICES: readonly Item[] = [device("laptop", "hq", "10.99.0.10"), device("phone", "north", "10.99.0.20")];
+export const DEVICES: readonly Item[] = [
+  device("laptop", "hq", "10.99.0.10"),
+  device("phone", "north", "10.99.0.20"),
+  IMPORTED,
+];
 export const ITEMS: readonly Item[] = [
   ...DEVICES,
   {
@@ -37,6 +44,19 @@ export const ITEMS: readonly Item[] = [
     setting: (serial) => `team-${serial}`,
   },
 ];
+
+/** The file of a WireGuard server whose only client is {@link IMPORTED}, with this key in base64url. */
+export function serverFileWith(key: string): string {
+  return `[Interface]
+PrivateKey = ${Buffer.alloc(32, "server").toString("base64")}
+Address = 10.99.0.1/24
+ListenPort = 51820
+# tablet
+[Peer]
+PublicKey = ${Buffer.from(key, "base64url").toString("base64")}
+AllowedIPs = 10.99.0.30/32
+`;
+}
 
 export async function readState(client: Client): Promise<State> {
   const entries = (kind: Kind, list: readonly { name: string }[]): [Subject, Value][] =>
