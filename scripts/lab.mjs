@@ -17,6 +17,7 @@ await main(async () => {
     "systemd-container",
     ...(isEmulated ? emulatorPackages : []),
     ...(isArm ? ["arch-test", "binfmt-support", "qemu-system-arm", "qemu-user-static"] : []),
+    ...(args[0] === "system" ? ["socat"] : []),
     ...(args[0] === "system" && args.includes("podman") ? ["debootstrap", "podman"] : []),
   ];
   await setup({ debian, build: needsPackage });
