@@ -3,7 +3,7 @@ import type { MemberAddress, MergeFacts } from "@arctic/client/schema";
 import type { License } from "@arctic/core";
 import { admitPeer, bytesFromBase64url, type SignedRecord, ulidOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
-import { isSignedWith, withKept } from "@arctic/core/internal";
+import { ENROLMENTS, isSignedWith, withKept } from "@arctic/core/internal";
 import { batchFrom } from "@arctic/planner";
 import { parseHostPort } from "../../base/transport/address.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -32,6 +32,7 @@ export const mergeHandlers: Pick<Handlers, "getMergeFacts" | "createAdmission" |
       throw new Problem("CONFLICT", `${cluster} is not older than this peer's cluster ${own}: move its hosts instead`);
     const records = call.body.records as unknown as SignedRecord[];
     const transfer = transferOf(call);
+    withdrawInterrupted(peer);
     // Store the root first: after a crash, the peer must be able to verify either license.
     if (transfer)
       peer.storeMetadata({ ...peer.metadata, license_root: licenseRootOf(peer), next_license_root: transfer.root });
@@ -55,6 +56,13 @@ export const mergeHandlers: Pick<Handlers, "getMergeFacts" | "createAdmission" |
     return reply(undefined, { cluster_id: cluster });
   },
 };
+
+/** Empties the records of people whose sign-in has ended. In another cluster, nothing would show that. Throws Problem. */
+function withdrawInterrupted(peer: LocalPeer): void {
+  const own = peer.node.registry.live(ENROLMENTS).filter(({ owner }) => owner === peer.identity.peerId);
+  for (const { id } of own.filter((record) => peer.policy.isInterrupted(record)))
+    throwIfRejected(peer.write(ENROLMENTS, id, {}).rejection);
+}
 
 /** Throws Problem unless the root of this peer's license has released this peer to that cluster. */
 function transferOf({
