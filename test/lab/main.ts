@@ -69,7 +69,7 @@ async function main(): Promise<number> {
       await everyOne(args, (host) => host.reboot());
       return 0;
     case "down":
-      await everyOne(args.length > 0 ? args : container.hosts(), (host) => host.stop());
+      await (args.length > 0 ? everyOne(args, (host) => host.stop()) : stopAll());
       return 0;
     case "purge":
       await stopAll();
