@@ -108,6 +108,8 @@ export class Enrolments {
   async #reset(): Promise<void> {
     const site = this.#random.pick(this.#cluster.running) as Site;
     this.#cluster.people.wasReset = true;
+    // Behind a skewed clock, earlier changes would count as later, and the rollback would undo them too.
+    await this.#steps.waitAnHour();
     await this.#run(site, "sign-in delete");
     const { changes } = await site.client.getHistory({ limit: 10 });
     await this.#run(site, `rollback ${changes.find(({ type }) => type === "delegation")?.id}`);

@@ -42,7 +42,8 @@ export async function playHistory(cluster: Cluster, seed: number): Promise<Playe
       kinds.push(kind);
       steps.advance();
       await play();
-      if (ofPeople.next() >= ENROLMENT_SHARE) continue;
+      // A merge ends the operators' credentials.
+      if (kind === "merge" || ofPeople.next() >= ENROLMENT_SHARE) continue;
       const [laterKind, , playLater] = pickByWeight(ofPeople, enrolments.choices);
       kinds.push(laterKind);
       await playLater();

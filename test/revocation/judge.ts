@@ -116,9 +116,14 @@ export class Judge {
     this.#share(withSuspension(this.known, key, false, this.origin));
   }
 
+  /** Records a fact that the running sites know. */
+  noteFact(subject: Subject, operator: string): void {
+    this.#share(withWrite(this.known, subject, undefined, { operator, step: 0 }));
+  }
+
   /** Records a fact about people or their devices, and checks its effect. */
   async checkFact(subject: Subject, operator: string): Promise<void> {
-    this.#share(withWrite(this.known, subject, undefined, { operator, step: 0 }));
+    this.noteFact(subject, operator);
     await this.checkSites();
   }
 

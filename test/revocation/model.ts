@@ -12,7 +12,8 @@ export type Kind =
   | "enrolment"
   | "key"
   | "delegation"
-  | "credential";
+  | "credential"
+  | "replacement";
 export type Subject = `${Kind} ${string}`;
 
 export interface Value {

@@ -29,8 +29,8 @@ export const RESET: Subject = "delegation reset";
 export class People {
   readonly #initial: readonly Enrolled[];
   #changes: Enrolled[] = [];
-  /** The devices of a dead host that its heir has not copied. */
-  readonly #lost = new Set<Enrolled>();
+  /** The devices of a dead host that its heir has not copied, with the facts of those replacements. */
+  readonly #lost = new Map<Enrolled, readonly Subject[]>();
   /** Whether the sign-in was set up afresh in this history. Two concurrent set-ups would both be void. */
   wasReset = false;
 
@@ -53,10 +53,18 @@ export class People {
     return new Set(this.#changes.filter(({ person }) => person.id === id).map(({ label }) => label)).size;
   }
 
-  /** A site's host is gone. Its heir gets the devices that the running sites know. */
-  loseUnknown(site: string, known: Knowledge): void {
+  /**
+   * A site's host is gone. Its heir gets the devices that the running sites know. If these sites have missed a replacement,
+   * they still have the devices that it lost.
+   */
+  loseUnknown(site: string, known: Knowledge, replacement: Subject): void {
     const kept = this.#knownChanges(known);
-    for (const change of this.#changes) if (change.site === site && !kept.includes(change)) this.#lost.add(change);
+    const facts = factsIn(known);
+    for (const change of this.#changes.filter((one) => one.site === site)) {
+      const earlier = this.#lost.get(change) ?? [];
+      if (!kept.includes(change)) this.#lost.set(change, [...earlier, replacement]);
+      else if (!earlier.some((fact) => facts.has(fact))) this.#lost.delete(change);
+    }
   }
 
   /** The devices that no known removal has ended. They may be suspended. */
@@ -66,6 +74,16 @@ export class People {
     return [...latest.values()]
       .filter((one) => one.key !== undefined && !this.#lost.has(one) && (one.isAfterReset || !facts.has(RESET)))
       .filter(({ person, key }) => !facts.has(`person ${person.name}`) && !facts.has(`key ${key}`));
+  }
+
+  /** The facts that a compose file adds, if it was exported with the knowledge `exported`. It names a device by its label. */
+  lockOutsOfFile(exported: Knowledge, known: Knowledge): Subject[] {
+    const blocks = [...factsIn(exported)].filter((fact) => fact.startsWith("person "));
+    const named = this.devicesLeft(exported).filter((one) => this.isSuspended(one, exported));
+    const suspended = this.devicesLeft(known).filter(({ person, label }) =>
+      named.some((one) => one.person.id === person.id && one.label === label),
+    );
+    return [...blocks, ...suspended.map(({ key }): Subject => `suspension ${key}`)];
   }
 
   /** A suspension of any of a device's keys counts, until an operator deletes that key. */

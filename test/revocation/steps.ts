@@ -46,7 +46,7 @@ export class Steps {
   readonly judge: Judge;
   readonly #cluster: Cluster;
   readonly #random: Random;
-  readonly #files: { readonly path: string; readonly state: State }[] = [];
+  readonly #files: { readonly path: string; readonly state: State; readonly known: Knowledge }[] = [];
   readonly #backups: { readonly path: string; readonly site: Site; readonly known: Knowledge }[] = [];
   /** The sites that were partitioned or restored. Their change histories may have gaps. */
   readonly #interrupted = new Set<Site>();
@@ -147,12 +147,12 @@ export class Steps {
   async exportFile(): Promise<void> {
     const path = `cluster-${this.#serial}.json`;
     requireSuccess(await this.#run(this.#pick(this.#cluster.running), `compose export --out ${path}`));
-    const state = this.judge.state;
-    this.#files.push({ path, state });
+    const { state, known } = this.judge;
+    this.#files.push({ path, state, known });
   }
 
   async applyOldFile(): Promise<void> {
-    const { path, state } = this.#pick(this.#files);
+    const { path, state, known } = this.#pick(this.#files);
     const isPruning = this.#random.next() < 0.5;
     const isSkipping = this.#random.next() < 0.5;
     const hasDevices = [...state.values()].some(({ key }) => key !== undefined);
@@ -170,6 +170,7 @@ export class Steps {
     const line = `compose apply ${path}${isSkipping ? " --ignore-unreachable" : ""}${isPruning ? " --prune" : ""}`;
     const result = await this.#run(site, line);
     requireSuccess(result);
+    for (const fact of this.#cluster.people.lockOutsOfFile(known, this.judge.known)) this.judge.noteFact(fact, "");
     await this.judge.checkCommand(site, expected);
   }
 
@@ -250,7 +251,9 @@ export class Steps {
     this.log.push(`the host of ${site.name} dies`);
     this.dropBackups();
     this.judge.restored(site, new Set());
-    this.#cluster.people.loseUnknown(site.name, this.judge.known);
+    const replacement: Subject = `replacement ${this.#serial}`;
+    this.#cluster.people.loseUnknown(site.name, this.judge.known, replacement);
+    this.judge.noteFact(replacement, "");
     this.#interrupted.add(site);
   }
 
