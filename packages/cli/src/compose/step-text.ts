@@ -69,11 +69,15 @@ export function planText(plan: Plan): string {
     (what) => `  !  the ${what} is not in the file, and stays in force unless you add --prune`,
   );
   const skipped = plan.access.skipped.map(({ text, reason }) => `  !  skipped ${text}: ${reason}`);
+  const suspended = plan.access.staySuspended.map(
+    (name) => `  !  the device ${name} stays suspended. To end that: arctic devices resume ${name}`,
+  );
   return [
     ...steps,
     ...planEffectLines(plan.access),
     ...undoneLines(plan).map((line) => `  !  ${line}`),
     ...skipped,
+    ...suspended,
     ...staying,
     ...away,
     ...failing,

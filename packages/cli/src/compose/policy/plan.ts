@@ -51,6 +51,8 @@ export interface AccessPlan extends ChangeEffects {
   readonly unlisted: readonly string[];
   /** The parts of the file that are skipped because of revoked keys. */
   readonly skipped: readonly Skipped[];
+  /** The devices that the steps change, and that stay suspended. */
+  readonly staySuspended: readonly string[];
   /** Present if a network in the file overlaps a network that is kept. */
   readonly conflict?: string;
 }
@@ -97,8 +99,13 @@ export function planAccess(
     const text = wanted && (type === "network" || type === "device") && access.conflictOf(String(wanted.name));
     return text ? `the network ${wanted.name} ${text}` : [];
   });
+  const suspended = new Set(itemsOf(present, "suspension").map(({ name }) => name));
+  const changedDevices = planned.flatMap(({ type, wanted }) =>
+    type === "device" && wanted ? String(wanted.name) : [],
+  );
   return {
     steps: steps.map(described),
+    staySuspended: changedDevices.filter((name) => suspended.has(name)),
     skipped,
     unlisted,
     ...(conflict !== undefined && { conflict }),

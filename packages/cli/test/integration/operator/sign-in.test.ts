@@ -261,3 +261,11 @@ test("deleting the delegation says how many devices end", async () => {
   expect(await said("sign-in show")).toContain("Nobody can sign in");
   await said("sign-in delete --yes", 1);
 });
+
+test("a compose file that changes a suspended device says that it stays suspended", async () => {
+  const file = office.at("suspended.yaml");
+  await said(`devices add lent --peer peer-0 --description first --public-key ${createDeviceKeys().public_key}`);
+  writeFileSync(file, (await office.founder.ok("compose export")).replace("first", "second"));
+  await said("devices suspend lent");
+  expect(await said(`compose apply ${file} --yes`)).toContain("the device lent stays suspended");
+});
