@@ -8,6 +8,7 @@ import { warn } from "../../devices/warnings.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { namesText } from "../../session/file-watch.ts";
 import { pickPeer } from "../../session/pick.ts";
+import { awaitPages } from "../../sign-in/closed-pages.ts";
 import { handOverSecret, readSecret } from "../../sign-in/secret.ts";
 import { defaultScopes, devicesEndedBy, termsFlags, termsFrom } from "../../sign-in/terms.ts";
 import { gatewayName, termsFields } from "../../sign-in/view.ts";
@@ -77,6 +78,7 @@ export default class SignInSetup extends PolicyCommand {
 
     const redirect_urls = delegation.gateways.map(({ url }) => `${url}/callback`);
     this.print(flags, { ...delegation, redirect_urls }, () => setupText(delegation, peers));
+    await awaitPages(client, receivers);
     await sayNextSteps(
       client,
       delegation,
