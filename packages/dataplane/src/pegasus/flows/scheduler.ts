@@ -274,7 +274,8 @@ export class Scheduler {
     for (const giveBack of borrowed) giveBack();
     let isInteractive = false;
     for (const flow of served) {
-      isInteractive ||= flow.isInteractive;
+      // The first bytes of a file are not bulk data yet. If they counted, a series of files would yield to itself.
+      isInteractive ||= flow.isInteractive && flow.waitsIn === undefined && channel.role !== "bulk";
       flow.notifyWritable();
       if (flow.waitsIn !== undefined && flow.waitsIn !== flows) this.wake(flow);
     }

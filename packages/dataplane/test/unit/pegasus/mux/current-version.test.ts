@@ -163,3 +163,19 @@ test("short messages count as interactive, but the end of a transfer does not", 
   pair.run();
   expect({ shell: shell.isInteractive, download: download.isInteractive }).toEqual({ shell: true, download: false });
 });
+
+test.each([
+  { bytes: 100, firstRoomBytes: 0, channels: [0] },
+  { bytes: 60_000, firstRoomBytes: 14_000, channels: [0] },
+  { bytes: 60_000, firstRoomBytes: 0, channels: [] },
+])(
+  "only a write that ends a message on channel 0 is interactive: $bytes bytes, with room for $firstRoomBytes",
+  ({ bytes, firstRoomBytes, channels }) => {
+    const pair = createPair({ channels: 2, roomBytes: (channel) => (channel === 0 ? firstRoomBytes : 1_000_000) });
+    const { entry, exit } = pair.open();
+    exit.flow.write(filled(bytes));
+    pair.run();
+    expect(entry.received().length).toBe(bytes);
+    expect(pair.interactiveWrites).toEqual(channels);
+  },
+);

@@ -70,6 +70,8 @@ export function createPair(options: PairOptions = {}) {
   } = options;
   const tasks: (() => void)[] = [];
   const writes: { to: "dialler" | "dialled"; channel: number; bytes: Buffer }[] = [];
+  /** The channel of each write that has counted as interactive. */
+  const interactiveWrites: number[] = [];
   const atExit: ReturnType<typeof record>[] = [];
   const common = {
     ...PATH,
@@ -89,6 +91,7 @@ export function createPair(options: PairOptions = {}) {
       get isReady() {
         return isReady;
       },
+      noteData: (_bytes, isInteractive) => void (isInteractive && interactiveWrites.push(at)),
       write: (pieces, bytes) => {
         isReady = false;
         const whole = Buffer.concat(pieces);
@@ -124,7 +127,7 @@ export function createPair(options: PairOptions = {}) {
     if (exit === undefined) throw new Error("no flow came out");
     return { entry, exit };
   };
-  return { dialler, dialled, run, open, writes, memory };
+  return { dialler, dialled, run, open, writes, interactiveWrites, memory };
 }
 
 export function filled(length: number, start = 0): Buffer {
