@@ -14,7 +14,8 @@ const WITH_MPTCP = ["mptcpize", "run"];
  * them.
  */
 export async function prepareRivals(world: World): Promise<void> {
-  const limits = "ip mptcp limits set subflows 2 add_addr_accepted 2";
+  // Some kernels turn MPTCP off in each new namespace.
+  const limits = "sysctl -qw net.mptcp.enabled=1; ip mptcp limits set subflows 2 add_addr_accepted 2";
   const atA = [
     ...UPLINKS.flatMap(({ address, gateway, metric }) => [
       `ip route add default via ${gateway} table ${metric}`,
