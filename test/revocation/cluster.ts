@@ -11,6 +11,7 @@ import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { type Result, runCli } from "./cli.ts";
 import { enrolPeople, People, peerStartedBy } from "./people.ts";
 import { Site } from "./site.ts";
+import { forgetSpentTokens, loseUnsyncedTokens } from "./tokens.ts";
 
 export const OPERATORS = ["ana", "ben", "eva"] as const;
 /** A colleague whom the first operator has invited. */
@@ -78,10 +79,12 @@ export class Cluster {
       const rights = name === HOSTS_ONLY ? "--scopes peers.read,peers.write" : "--role admin";
       await must(`login ${(await must(`credentials invite --name ${name} ${rights}`)).ticket}`, this.hq, name);
     }
-    this.people = await enrolPeople(peers, (line) => must(line, this.hq, CARETAKER).then(() => this.converge()));
+    const enrolled = await enrolPeople(peers, (line) => must(line, this.hq, CARETAKER).then(() => this.converge()));
+    this.people = enrolled.people;
     await must(`credentials create --name ${LEAVER}`, this.hq, OPERATORS[0]);
     await this.converge();
     await this.stop(this.#allSites);
+    enrolled.issueTokensAt(this.hq.stateDir);
     for (const { name, stateDir } of this.#allSites) cpSync(stateDir, join(this.#folder, name), { recursive: true });
   }
 
@@ -91,6 +94,7 @@ export class Cluster {
     this.#enterEmptyFolder();
     this.setTime(this.beginsAt);
     this.people.beginHistory();
+    forgetSpentTokens();
     for (const site of this.#allSites) {
       mkdirSync(site.stateDir, { mode: 0o700 });
       cpSync(join(this.#folder, site.name), site.stateDir, { recursive: true });
@@ -143,11 +147,12 @@ export class Cluster {
     if (this.running.length === 1) this.clock.pass(10_000);
   }
 
-  /** Restarts a site from its files as they were while its agent ran. Writes that the kernel had not synced survive. */
+  /** Restarts a site from its files as they were while its agent ran. Of the unsynced writes, only tokens are lost. */
   async cutPower(site: Site): Promise<void> {
     const disk = `${site.stateDir}.cut`;
     mkdirSync(disk, { mode: 0o700 });
     cpSync(site.stateDir, disk, { recursive: true });
+    loseUnsyncedTokens(site.stateDir, disk);
     await this.stop([site]);
     rmSync(site.stateDir, { recursive: true });
     renameSync(disk, site.stateDir);

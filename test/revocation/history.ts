@@ -11,6 +11,7 @@ import { isExpired, SUSPENDED } from "./model.ts";
 import { Recovery } from "./recovery.ts";
 import { type Choice, Steps } from "./steps.ts";
 import { DEVICES, IMPORTED, ITEMS, type Item } from "./subjects.ts";
+import { reusedToken } from "./tokens.ts";
 
 export interface Played {
   readonly log: readonly string[];
@@ -27,6 +28,8 @@ const NAT_SHARE = 0.4;
 const MERGE_SHARE = 0.5;
 /** The share of the other histories that end with a single gateway. */
 const LONE_SHARE = 0.25;
+/** The share of histories in which hq loses its power while it still has its tokens. Many steps erase them. */
+const EARLY_POWER_CUT_SHARE = 0.15;
 /** The share of steps after which a person or an operator changes an enrolled device. */
 const ENROLMENT_SHARE = 0.3;
 
@@ -42,6 +45,8 @@ export async function playHistory(cluster: Cluster, seed: number): Promise<Playe
       kinds.push(kind);
       steps.advance();
       await play();
+      const reused = reusedToken();
+      if (reused !== undefined) throw new Violation("a gateway has lost a refresh token", `it sends ${reused} again`);
       // A merge ends the operators' credentials.
       if (kind === "merge" || ofPeople.next() >= ENROLMENT_SHARE) continue;
       const [laterKind, , playLater] = pickByWeight(ofPeople, enrolments.choices);
@@ -63,6 +68,7 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
   yield ["export", 1, () => steps.exportFile()];
   yield ["backup", 1, () => steps.backUp()];
   yield ["wait", 1, () => steps.waitAnHour()];
+  if (random.next() < EARLY_POWER_CUT_SHARE) yield ["power cut", 1, () => steps.cutPower(cluster.hq)];
   const hosts = new Hosts(cluster, steps, random.fork());
   let stepsOnThisSide = 1;
   for (let count = 0; count < STEPS; count += 1) {
@@ -92,13 +98,16 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
 function* natSteps(cluster: Cluster, steps: Steps, items: readonly Item[], random: Random): Generator<Choice> {
   const branches = new Branches(cluster, steps, random.fork());
   yield ["move behind NAT", 1, () => branches.begin()];
-  for (let count = 0; count < NAT_STEPS; count += 1) {
+  const endsWithMerge = random.next() < MERGE_SHARE;
+  // A merge goes by the hosts' ages. After many steps, a successor has nearly always made headquarters the youngest.
+  const length = endsWithMerge ? Math.floor(random.next() * NAT_STEPS) : NAT_STEPS;
+  for (let count = 0; count < length; count += 1) {
     const restore: Choice = ["restore", steps.hasBackup ? 3 : 0, () => steps.restore()];
     const ofItems = itemChoices(steps, random.pick(items) as Item);
     yield pickByWeight(random, [...ofItems, restore, ...branches.choices]);
   }
   yield ["heal", 1, () => branches.heal()];
-  if (random.next() < MERGE_SHARE) yield ["merge", 1, () => merge(cluster, steps, random).then(() => branches.check())];
+  if (endsWithMerge) yield ["merge", 1, () => merge(cluster, steps, random).then(() => branches.check())];
 }
 
 /** The cluster shrinks to one gateway, which is then restored twice. */

@@ -7,6 +7,7 @@ import { PUBLIC_CLIENT_ID, startIdentityProvider } from "@arctic/testkit/sign-in
 import { LocalPeer } from "../../packages/agent/src/peer/local-peer.ts";
 import { ENROLMENTS, personIdOf } from "../../packages/core/src/internal.ts";
 import type { Knowledge, Subject } from "./model.ts";
+import { issueTokens } from "./tokens.ts";
 
 const LEASE_DAYS = 30;
 const NAMES = ["anna", "ben", "carla"];
@@ -126,7 +127,7 @@ export async function peerStartedBy(start: () => Promise<unknown>): Promise<Loca
 export async function enrolPeople(
   peers: readonly LocalPeer[],
   run: (line: string) => Promise<unknown>,
-): Promise<People> {
+): Promise<{ people: People; issueTokensAt(stateDir: string): void }> {
   const provider = await startIdentityProvider({ redirectUris: ["https://vpn.example/callback"] });
   const { issuer } = provider;
   const terms = `--issuer ${issuer} --client-id ${PUBLIC_CLIENT_ID} --public-client --group staff --lasts ${LEASE_DAYS}d`;
@@ -157,5 +158,8 @@ export async function enrolPeople(
     if (rejection !== undefined) throw new Error(rejection.message);
     return people.map(({ id, name }): Enrolled => ({ site, person: { id, name }, label, key: keyOf(name) }));
   });
-  return new People(devices);
+  const client = { issuer, client_id: PUBLIC_CLIENT_ID };
+  const ids = NAMES.map((name) => personIdOf(issuer, name));
+  const endsAt = Date.now() + LEASE_DAYS * 86_400_000;
+  return { people: new People(devices), issueTokensAt: (stateDir) => issueTokens(stateDir, client, ids, endsAt) };
 }

@@ -24,6 +24,7 @@ import { IMPORTED, ITEMS, type Item, serverFileWith, valueFrom } from "./subject
 
 /** Steps begin at fixed times, so that the same edit wins in each run of a seed. */
 const STEP_MS = 30_000;
+const RENEWAL_ROUND_MS = 10_000;
 const HOUR_MS = 3_600_000;
 /** A skewed clock reorders several steps, but stays within the five minutes that peers tolerate. */
 const SKEWS_MS = [-130_000, 130_000];
@@ -229,12 +230,19 @@ export class Steps {
   }
 
   /** A site loses its power, and starts again. */
-  async cutPower(): Promise<void> {
-    const site = this.#pick(this.#cluster.running);
+  async cutPower(site = this.#pick(this.#cluster.running)): Promise<void> {
+    if (site === this.#cluster.hq) await this.#waitForRenewals();
     this.log.push(`the power fails at ${site.name}`);
     await this.#cluster.cutPower(site);
     this.#interrupted.add(site);
     await this.judge.checkSites();
+  }
+
+  async #waitForRenewals(): Promise<void> {
+    const { clock } = this.#cluster;
+    await this.waitAnHour();
+    const endsAtMs = clock.elapsedMs() + RENEWAL_ROUND_MS;
+    await this.#cluster.waitUntil(() => clock.elapsedMs() > endsAtMs);
   }
 
   get hasBackup(): boolean {
