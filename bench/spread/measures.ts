@@ -1,6 +1,6 @@
 import { createId, type PeerId } from "@arctic/core";
 import { serviceBody } from "@arctic/testkit/core/fixtures.ts";
-import { type Host, SimulatedCluster } from "../../test/simulation/large-cluster.ts";
+import { type Host, SimulatedCluster } from "../../test/simulation/large/cluster.ts";
 import { limited, type Row } from "../support/report.ts";
 
 /** Hosts that have formed their links. */

@@ -1,4 +1,5 @@
 import { parseArgs } from "node:util";
+import { BRANCHES } from "./large/branches.ts";
 import { MEMBERSHIP } from "./membership/scenario.ts";
 import { SCENARIOS as FORMED, type Scenario } from "./scenarios.ts";
 
@@ -16,6 +17,7 @@ export interface Batch {
 
 const SCENARIOS: Readonly<Record<string, Pick<Scenario, "text" | "mustHit">>> = {
   ...FORMED,
+  branches: { text: BRANCHES, mustHit: [] },
   membership: { text: MEMBERSHIP, mustHit: [] },
 };
 
@@ -54,8 +56,9 @@ export function batchFrom(args: readonly string[]): Batch | "help" | { readonly 
   const { seed } = values;
   const [seeds, from, peers] = [seed === undefined ? values.seeds : 1, seed ?? values.from, values.peers].map(Number);
   const name = String(values.scenario);
-  if (!isCount(seeds) || !isCount(from) || !isCount(peers) || peers > 200)
-    return { wrong: "--seeds and --from take whole numbers from 1, --peers from 1 to 200" };
+  const mostPeers = name === "branches" ? 600 : 200;
+  if (!isCount(seeds) || !isCount(from) || !isCount(peers) || peers > mostPeers)
+    return { wrong: `--seeds and --from take whole numbers from 1, --peers from 1 to ${mostPeers}` };
   if (scenarioNamed(name) === undefined)
     return { wrong: `there is no scenario ${name}: use one of ${Object.keys(SCENARIOS).join(", ")}` };
   const isHostile = values.hostile === true;

@@ -1,4 +1,5 @@
 import type { RunResult } from "./checkers.ts";
+import { runBranches } from "./large/branches.ts";
 import { runHistory } from "./membership/scenario.ts";
 import { SCENARIOS } from "./scenarios.ts";
 
@@ -18,6 +19,7 @@ process.on("disconnect", () => process.exit());
 
 function answerTo({ scenario, peers, seed, isHostile }: Job): Answer {
   try {
+    if (scenario === "branches") return { seed, result: runBranches(seed, peers) };
     const result = scenario === "membership" ? runHistory(seed, isHostile) : SCENARIOS[scenario]?.run(seed, peers);
     return result === undefined ? { seed, error: `no scenario ${scenario}` } : { seed, result };
   } catch (error) {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import * as LIMITS from "../../packages/core/src/base/limits.ts";
-import { SimulatedCluster } from "./large-cluster.ts";
+import * as LIMITS from "../../../packages/core/src/base/limits.ts";
+import { SimulatedCluster } from "./cluster.ts";
 
 const HOSTS = 60;
 const BLOCKED_MS = 6000;

@@ -10,13 +10,15 @@ import {
   type Input,
   issueRecord,
   type License,
+  type NodeOptions,
   operatorKeyFrom,
+  type PeerBookEntry,
   rfc3339FromMs,
 } from "@arctic/core";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
-import { createFakeCrypto } from "./fake-crypto.ts";
-import { Schedule } from "./schedule.ts";
-import { createAuthority } from "./world.ts";
+import { createFakeCrypto } from "../fake-crypto.ts";
+import { Schedule } from "../schedule.ts";
+import { createAuthority } from "../world.ts";
 
 const START_AT = Date.UTC(2026, 0, 1);
 
@@ -28,6 +30,10 @@ export interface Host {
   readonly crypto: Crypto;
   node: ClusterNode;
   isUp: boolean;
+  /** If true, dials to this host get no answer. */
+  isBehindNat: boolean;
+  /** The stored book, by peer id. */
+  readonly book: Map<string, PeerBookEntry>;
   wakePlannedAt: number;
   /** Bytes that this host sent, with headers. */
   sentBytes: number;
@@ -66,6 +72,7 @@ export class SimulatedCluster {
   #isCounting = false;
   readonly #hostByAddress = new Map<string, Host>();
   readonly #endByLink = new Map<string, readonly [own: End, other: End]>();
+  readonly #options: Pick<NodeOptions, "roots" | "license" | "cluster" | "heartbeatEveryMs">;
   #links = 0;
 
   constructor(size: number, seed: number) {
@@ -74,17 +81,15 @@ export class SimulatedCluster {
     const { license, roots } = createAuthority(crypto);
     const identities = Array.from({ length: size }, () => createIdentity(crypto, START_AT));
     const { cluster, records } = clusterOf(crypto, identities, license);
+    this.#options = { roots, license, cluster, heartbeatEveryMs: 60_000 };
     for (const [index, identity] of identities.entries()) {
       const own = createFakeCrypto(this.random.fork());
       const node = createClusterNode({
+        ...this.#options,
         crypto: own,
         identity,
-        roots,
-        license,
-        cluster,
         bootId: `boot ${index}`,
         stored: { records, book: [], flags: {} },
-        heartbeatEveryMs: 60_000,
         startedAt: { wall: START_AT, monotonic: START_AT },
       });
       const host = {
@@ -94,6 +99,8 @@ export class SimulatedCluster {
         crypto: own,
         node,
         isUp: true,
+        isBehindNat: false,
+        book: new Map(),
         wakePlannedAt: Number.POSITIVE_INFINITY,
         sentBytes: 0,
       };
@@ -125,6 +132,32 @@ export class SimulatedCluster {
     host.isUp = false;
   }
 
+  /** Ends the host's process. Its kernel closes its connections. */
+  stop(host: Host): void {
+    this.kill(host);
+    for (const [link, [own]] of this.#endByLink) if (own.host === host) this.#close(link);
+  }
+
+  /** Starts a host again with its records and its book. The other ends of its old connections get a reset. */
+  restart(host: Host): void {
+    this.stop(host);
+    host.node = createClusterNode({
+      ...this.#options,
+      crypto: host.crypto,
+      identity: host.identity,
+      bootId: `boot ${host.index} at ${this.now}`,
+      stored: { records: [...host.node.registry.all()], book: [...host.book.values()], flags: {} },
+      startedAt: { wall: Math.floor(this.now), monotonic: this.now },
+    });
+    host.isUp = true;
+    host.wakePlannedAt = Number.POSITIVE_INFINITY;
+    this.feed(host, { type: "wake" });
+  }
+
+  hostAt(address: string): Host | undefined {
+    return this.#hostByAddress.get(address);
+  }
+
   feed(host: Host, input: Input): ReturnType<ClusterNode["handle"]> | undefined {
     if (!host.isUp) return undefined;
     const step = host.node.handle(input, { wall: Math.floor(this.now), monotonic: this.now });
@@ -138,6 +171,7 @@ export class SimulatedCluster {
     if (effect.type === "send") this.#send(effect.link, effect.text);
     else if (effect.type === "dial") this.#dial(host, effect.dial, effect.address);
     else if (effect.type === "close") this.#close(effect.link);
+    else if (effect.type === "persist") for (const entry of effect.book) host.book.set(entry.peer, entry);
   }
 
   #planWake(host: Host): void {
@@ -155,7 +189,7 @@ export class SimulatedCluster {
   #dial(from: Host, dial: string, address: string): void {
     const to = this.#hostByAddress.get(address);
     this.schedule.at(Math.max(this.now, this.wire.busyUntil) + 2 * this.#delayMs(), () => {
-      if (to === undefined || !to.isUp) {
+      if (to === undefined || !to.isUp || to.isBehindNat) {
         // A dead host does not refuse connections, so the dial times out.
         this.schedule.at(this.now + 3000, () => this.feed(from, { type: "dial_failed", dial, reason: "no answer" }));
         return;
