@@ -18,6 +18,8 @@ export type { RegistryEntry };
 
 /** The records that a peer holds, by key, owner and kind, with the three digests. Checks nothing. */
 export class Registry {
+  /** No record that can expire has a lower version. The search for expired records raises it. */
+  oldestVersion = Number.POSITIVE_INFINITY;
   readonly #crypto: Pick<Crypto, "sha256">;
   readonly #kinds: KindTable;
   /** Called for each record that `drop` removes. */
@@ -72,6 +74,7 @@ export class Registry {
   put(given: SignedRecord, hash: Uint8Array, isLocal = false): RegistryEntry {
     const record = frozenBeside(given, this.#latest);
     this.#latest = record;
+    this.oldestVersion = Math.min(this.oldestVersion, record.version);
     const sought = recordKey(record);
     const before = this.#entryByKey.get(sought);
     const kind = this.#kinds.get(record.kind);

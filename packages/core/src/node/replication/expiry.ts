@@ -14,10 +14,15 @@ import type { Apply } from "./apply.ts";
  */
 export function expire({ registry, kinds, self, time, outbox }: NodeState): boolean {
   const now = time.forExpiry;
+  if (!isExpired({ version: registry.oldestVersion }, now)) return false;
   let hasExpired = false;
+  registry.oldestVersion = Number.POSITIVE_INFINITY;
   for (const { key, record } of registry.all()) {
-    if (!isExpired(record, now) || isDurable(kinds.get(record.kind), record)) continue;
-    if (record.owner === self && !isTombstone(record)) continue;
+    if (isDurable(kinds.get(record.kind), record) || (record.owner === self && !isTombstone(record))) continue;
+    if (!isExpired(record, now)) {
+      registry.oldestVersion = Math.min(registry.oldestVersion, record.version);
+      continue;
+    }
     registry.expire(key);
     outbox.hide(key);
     hasExpired = true;

@@ -43,8 +43,9 @@ export class PolicyRecords {
     this.#sets.forgetStale();
     const now = time.forExpiry;
     const old = [...registry.ofKind("policy")].filter(({ record }) => isExpired(record, now));
-    const unsettled = this.#voidRecords();
     this.#settledBySubject.clear();
+    if (old.length === 0) return;
+    const unsettled = this.#voidRecords();
     for (const { record } of old)
       if (!this.isObsolete(record) && this.counts(record) && !unsettled.has(record))
         this.#settledBySubject.set(policySubjectOf(record.id), record.version);

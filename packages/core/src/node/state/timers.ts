@@ -4,6 +4,7 @@ import type { Millis, Now } from "../../base/time.ts";
 type Action = (lateMs: number) => void;
 
 interface Timer {
+  readonly name: string;
   readonly at: Millis;
   readonly run: Action;
 }
@@ -11,8 +12,9 @@ interface Timer {
 /** All timers of a node, by monotonic time. The earliest timer determines when the host must wake the node. */
 export class Timers {
   readonly #timerByName = new Map<string, Timer>();
+  /** The latest timer comes first. A hub has thousands of timers, and changes some of them with each message. */
+  readonly #sorted: Timer[] = [];
   #now: Millis;
-  #nextAt: Millis | undefined;
 
   constructor(now: Now) {
     this.#now = now.monotonic;
@@ -20,17 +22,15 @@ export class Timers {
 
   /** When the next timer is due. Infinity if there is none. */
   get nextAt(): Millis {
-    if (this.#nextAt === undefined) {
-      this.#nextAt = Number.POSITIVE_INFINITY;
-      for (const { at } of this.#timerByName.values()) this.#nextAt = Math.min(this.#nextAt, at);
-    }
-    return this.#nextAt;
+    return this.#sorted.at(-1)?.at ?? Number.POSITIVE_INFINITY;
   }
 
   /** Runs an action after a delay in milliseconds. Replaces the timer of this name. */
   set(name: string, delayMs: number, run: Action): void {
-    this.#timerByName.set(name, { at: this.#now + delayMs, run });
-    this.#nextAt = undefined;
+    this.cancel(name);
+    const timer = { name, at: this.#now + delayMs, run };
+    this.#timerByName.set(name, timer);
+    this.#sorted.splice(this.#countLaterThan(timer.at), 0, timer);
   }
 
   /** Like `set`, but keeps a timer of this name that is due earlier. */
@@ -44,7 +44,10 @@ export class Timers {
   }
 
   cancel(name: string): void {
-    if (this.#timerByName.delete(name)) this.#nextAt = undefined;
+    const timer = this.#timerByName.get(name);
+    if (timer === undefined) return;
+    this.#timerByName.delete(name);
+    this.#sorted.splice(this.#sorted.indexOf(timer, this.#countLaterThan(timer.at)), 1);
   }
 
   /** Cancels all timers whose names begin with the prefix. */
@@ -60,11 +63,19 @@ export class Timers {
   /** Runs the timers that are due, the earliest first. */
   runDue(): void {
     const lateMs = this.#now - this.nextAt;
-    while (this.nextAt <= this.#now) {
-      const [name, timer] = [...this.#timerByName].find(([, { at }]) => at === this.nextAt) ?? [];
-      if (name === undefined || timer === undefined) return;
-      this.cancel(name);
+    for (let timer = this.#sorted.at(-1); timer !== undefined && timer.at <= this.#now; timer = this.#sorted.at(-1)) {
+      this.cancel(timer.name);
       timer.run(Math.max(0, lateMs));
     }
+  }
+
+  #countLaterThan(at: Millis): number {
+    let [low, high] = [0, this.#sorted.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#sorted[middle] as Timer).at > at) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 }
