@@ -76,6 +76,8 @@ export const neighboursAfterMs = SECOND_MS;
 export const neighboursLatestMs = 10 * SECOND_MS;
 export const neighboursCheckedEveryMs = 10 * MINUTE_MS;
 export const unneededLinkMs = 10 * MINUTE_MS;
+/** A leaf keeps links to this many hubs. A member with no more links than this is not a hub, and keeps them all. */
+export const hubsPerLeaf = 3;
 /**
  * One of two neighbours dials first. The other neighbour waits between this time and twice this time before it dials.
  */
@@ -154,7 +156,15 @@ export const slowestAnswerMs = 1.5 * SECOND_MS;
 /** How many members must suspect a peer before it counts as dead. */
 export const suspicionThreshold = 3;
 export const connectivityPeers = 64;
+/** A connectivity record with a summary has room for this many members without a link, and for this many entries. */
+export const summaryPeers = 600;
+export const entriesBesideSummary = 16;
 export const connectivityEveryMs = 250;
+/** A hub's reports to its leaves take at most this much of its bandwidth. */
+export const leafReportBytesPerMs = 1000;
+/** How long a hub waits for a leaf whose link has closed, and for all leaves, some of them metered, after its own start. */
+export const leafReturnsMs = 6 * SECOND_MS;
+export const allLeavesReturnMs = 90 * SECOND_MS;
 /** The shortest time between reports of one peer's loss, and the longest delay of a report. */
 export const lossReportedEveryMs = 30 * SECOND_MS;
 export const reportSpreadMs = 400;

@@ -12,6 +12,7 @@ import type { Authored, LinkId } from "./contract/input.ts";
 import type { Gossip } from "./dissemination/gossip.ts";
 import type { Heartbeats } from "./dissemination/heartbeats.ts";
 import type { FailureDetector } from "./failure-detection/failure-detector.ts";
+import type { ReachabilityReports } from "./failure-detection/reachability-reports.ts";
 import { declaresMetered, type NodeState, touchesTrust } from "./state/state.ts";
 
 interface Parts {
@@ -21,6 +22,7 @@ interface Parts {
   readonly heartbeats: Heartbeats;
   readonly gossip: Gossip;
   readonly failureDetector: FailureDetector;
+  readonly reports: ReachabilityReports;
 }
 
 interface Applied {
@@ -66,6 +68,7 @@ export class AfterApply {
       this.#endPeers();
       this.#state.hooks.fleet?.forgetStrangers();
       this.#parts.activeView.membersChanged();
+      this.#parts.reports.membersChanged();
     }
     if (records.some(declaresMetered)) this.#parts.activeView.reachabilityChanged();
     if (records.length > 0) this.#parts.failureDetector.recordsChanged();

@@ -11,6 +11,7 @@ import { AfterApply } from "./after-apply.ts";
 import { ActiveView } from "./connections/active-view.ts";
 import { Dialer } from "./connections/dialer.ts";
 import { DuplicateIdentity } from "./connections/duplicate-identity.ts";
+import { FailedStrangers } from "./connections/failed-strangers.ts";
 import { FlowControl } from "./connections/flow-control.ts";
 import { Handshakes } from "./connections/handshakes.ts";
 import { LinkLifecycle } from "./connections/link-lifecycle.ts";
@@ -23,6 +24,7 @@ import { Heartbeats } from "./dissemination/heartbeats.ts";
 import type { SyncChecks } from "./dissemination/sync-checks.ts";
 import type { Extension, Hooks, NodeParts } from "./extension.ts";
 import { Extras } from "./extras.ts";
+import { AbsentLeaves } from "./failure-detection/absent-leaves.ts";
 import { FailureDetector } from "./failure-detection/failure-detector.ts";
 import { ReachabilityReports } from "./failure-detection/reachability-reports.ts";
 import { Maintenance } from "./maintenance.ts";
@@ -78,6 +80,7 @@ export class Node implements ClusterNode {
   readonly #duplicates: DuplicateIdentity;
   readonly #failureDetector: FailureDetector;
   readonly #reports: ReachabilityReports;
+  readonly #absentLeaves: AbsentLeaves;
   readonly #heartbeats: Heartbeats;
   readonly #gossip: Gossip;
   readonly #antiEntropy: AntiEntropy;
@@ -121,22 +124,32 @@ export class Node implements ClusterNode {
       onReached: (dial, peer) => this.#dialer.reached(dial, peer),
       onFailed: (dial, rejection) => this.#dialer.failed(dial, rejection),
     });
-    this.#activeView = new ActiveView(state, this.#links, this.#extras?.calls, () => {
-      this.#dialer.neighboursChanged();
-      this.#failureDetector.neighboursChanged();
-    });
-    this.#dialer = new Dialer(state, this.#activeView, {
-      onMissed: (peer) => this.#missed(peer),
-      onFailed: (peer) => this.#extras?.calls.unreachable(peer),
-    });
     this.#reports = createReports({
       onSuspected: (peer) => this.#failureDetector.probe(peer),
-      onRefuted: (peer) => this.#dialer.reportedReachable(peer),
+      onRefuted: (peer) => this.#refuted(peer),
+      onReport: (peer) => this.#reported(peer),
       onChange: (peer, isDead, reportedBy) => {
         this.#activeView.reachabilityChanged();
         if (!isDead) this.#dialer.changed(peer);
         state.outbox.notify({ type: "peer_reachability", peer, isReachable: !isDead, reportedBy });
       },
+    });
+    this.#absentLeaves = new AbsentLeaves(state, this.#reports);
+    const failedStrangers = new FailedStrangers(state);
+    this.#activeView = new ActiveView(state, this.#links, {
+      calls: this.#extras?.calls,
+      reports: this.#reports,
+      failedStrangers,
+      onChange: () => {
+        this.#dialer.neighboursChanged();
+        this.#failureDetector.neighboursChanged();
+      },
+    });
+    this.#dialer = new Dialer(state, this.#activeView, failedStrangers, {
+      onMissed: (peer) => this.#missed(peer),
+      onFailed: (peer) => this.#extras?.calls.unreachable(peer),
+      isReached: (peer) => this.#reports.isReachedByLink(peer),
+      onBeyondReach: (peer) => this.#reports.withdraw(peer),
     });
     this.#failureDetector = new FailureDetector(state, this.#links, this.#activeView, this.#reports);
     this.#heartbeats = new Heartbeats(state, this.#reports);
@@ -152,6 +165,7 @@ export class Node implements ClusterNode {
       heartbeats: this.#heartbeats,
       gossip: this.#gossip,
       failureDetector: this.#failureDetector,
+      reports: this.#reports,
     });
     new Maintenance(state, this.#apply, this.#own, () => {
       for (const link of state.links.inUse()) this.#antiEntropy.retry(link);
@@ -202,7 +216,7 @@ export class Node implements ClusterNode {
       case "leave":
         return this.#leave();
       case "sync":
-        this.#dialer.changedAll();
+        this.#dialer.retryAll();
         this.#heartbeats.sendAll();
         for (const { peer } of this.#state.links.inUse()) this.#failureDetector.probe(peer);
         return {};
@@ -272,6 +286,19 @@ export class Node implements ClusterNode {
       this.#reports.lost(peer, this.#state.book.get(peer)?.lastSeenAt ?? this.#state.now.wall);
   }
 
+  #refuted(peer: PeerId): void {
+    this.#dialer.reportedReachable(peer);
+    // Without a dial, nothing would ever correct this peer's own report.
+    if (!this.#dialer.isTrying(peer)) this.#reports.withdraw(peer);
+  }
+
+  #reported(peer: PeerId): void {
+    this.#activeView.reported();
+    if (!this.#reports.isLeaf(peer)) return;
+    this.#absentLeaves.leafHeard();
+    this.#failureDetector.watchIfDue(peer);
+  }
+
   #linked(link: Link, isFirstContact: boolean): void {
     const { id, peer, direction } = link;
     const { outbox, now } = this.#state;
@@ -295,6 +322,7 @@ export class Node implements ClusterNode {
     this.#extras?.calls.unlinked(link);
     this.#dialer.unlinked(link);
     this.#reports.unlinked(link.peer);
+    this.#absentLeaves.unlinked(link.peer);
     this.#gossip.unlinked(link);
     if (this.#state.book.has(link.peer) && this.#state.links.to(link.peer) === undefined)
       this.#state.updateBook(link.peer, { reachability: "idle", lastSeenAt: this.#failureDetector.lastSeenAt(link) });

@@ -41,7 +41,10 @@ export async function callMember(peer: LocalPeer, to: PeerId, body: string): Pro
     const outcome = outer.type === "failed" ? outer : (parsedCall(outcomeSchema, outer.body) ?? NOT_SENT);
     if (outcome.type === "answered" || outcome.wasSent) return outcome;
   }
-  return isBehindOthers && !(await staysUnlinked(peer, to)) ? peer.call(to, body) : NOT_SENT;
+  // In a large cluster, most peers are dialled only when they are needed, and that dial may just be slow.
+  const isDialling =
+    peer.node.peers.get(to)?.reachability === "idle" && peer.otherMembers().length >= LIMITS.fullMeshPeers;
+  return isDialling || (isBehindOthers && !(await staysUnlinked(peer, to))) ? peer.call(to, body) : NOT_SENT;
 }
 
 /** Passes another agent's call on over an existing link. Returns `undefined` if the text does not ask for that. */
@@ -60,15 +63,12 @@ export async function answerForwarded(
 const LINK_WAIT_MS = 700;
 
 /**
- * Dials a peer that should be linked, or that was unreachable, and returns true if it is still not connected after a
+ * Dials a peer, and returns true if it is still not connected after a
  * short wait. An empty call starts the dial, because the real request would stay queued and could be carried out after
  * its caller was told that it failed.
  */
 async function staysUnlinked(peer: LocalPeer, to: PeerId): Promise<boolean> {
-  const reachability = peer.node.peers.get(to)?.reachability;
-  if (reachability === "connected") return false;
-  // In a large cluster, most peers are dialled only when they are needed.
-  if (reachability === "idle" && peer.otherMembers().length >= LIMITS.fullMeshPeers) return false;
+  if (peer.node.peers.get(to)?.reachability === "connected") return false;
   await Promise.race([peer.call(to, "{}"), new Promise<void>((resolve) => systemClock.after(LINK_WAIT_MS, resolve))]);
   return peer.node.peers.get(to)?.reachability !== "connected";
 }

@@ -9,6 +9,7 @@ import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import type { ActiveView } from "./active-view.ts";
 import { AddressRace } from "./address-race.ts";
+import type { FailedStrangers } from "./failed-strangers.ts";
 import { PartitionHealing } from "./partition-healing.ts";
 
 /** The state of dialling a member that has no link yet. Instants are monotonic. */
@@ -31,6 +32,10 @@ interface DialerEvents {
   onMissed(peer: PeerId): void;
   /** No address of a member has answered. */
   onFailed(peer: PeerId): void;
+  /** True if a linked member reaches the peer. */
+  isReached(peer: PeerId): boolean;
+  /** A member that is up has never answered this peer, which says nothing about that member. */
+  onBeyondReach(peer: PeerId): void;
 }
 
 type Join = DialCause & { readonly type: "join" };
@@ -41,6 +46,7 @@ const NEVER = Number.NEGATIVE_INFINITY;
 export class Dialer {
   readonly #state: NodeState;
   readonly #activeView: ActiveView;
+  readonly #failedStrangers: FailedStrangers;
   readonly #events: DialerEvents;
   readonly #dials = new Map<DialId, Dial>();
   readonly #attemptsByPeer = new Map<PeerId, Attempts>();
@@ -53,14 +59,16 @@ export class Dialer {
   readonly #reportedAtByPeer = new Map<PeerId, Millis>();
   readonly #healing: PartitionHealing;
 
-  constructor(state: NodeState, activeView: ActiveView, events: DialerEvents) {
+  constructor(state: NodeState, activeView: ActiveView, failedStrangers: FailedStrangers, events: DialerEvents) {
+    this.#failedStrangers = failedStrangers;
     this.#state = state;
     this.#activeView = activeView;
     this.#events = events;
     state.byPeer.push(this.#shortLivedByPeer, this.#reportedAtByPeer);
-    this.#healing = new PartitionHealing(state, (peer, pauseMs) => {
+    const redial = (peer: PeerId, pauseMs: number): void => {
       if (state.now.monotonic >= (this.#attemptsByPeer.get(peer)?.racedAt ?? NEVER) + pauseMs) this.want(peer);
-    });
+    };
+    this.#healing = new PartitionHealing(state, redial, (peer) => this.#isBeyondReach(peer));
   }
 
   /** Dials the address of a peer that an operator adds. */
@@ -81,6 +89,7 @@ export class Dialer {
   pathWorks(peer: PeerId): void {
     const attempts = this.#attemptsByPeer.get(peer);
     const [first] = this.#addressesOf(peer);
+    if (attempts === undefined && this.#failedStrangers.has(peer)) this.want(peer);
     if (attempts === undefined || first === undefined) return;
     if (attempts.race === undefined) this.#race(peer, attempts, false);
     // The race may date from the outage, and wait on a source address that this host no longer has.
@@ -97,6 +106,7 @@ export class Dialer {
     for (const peer of [...this.#attemptsByPeer.keys()]) if (!this.#isNeeded(peer)) this.#giveUp(peer);
     for (const peer of targets) {
       if (this.#state.links.to(peer) !== undefined || this.#attemptsByPeer.has(peer)) continue;
+      if (this.#failedStrangers.has(peer) && !this.#activeView.hubs.includes(peer)) continue;
       const isDialled = dialled.has(peer) || this.#cannotBeDialled();
       const waitMs = isDialled ? 0 : LIMITS.dialledFirstMs * (1 + this.#state.random());
       this.#dialLater(peer, this.#attemptsOf(peer), waitMs);
@@ -109,6 +119,11 @@ export class Dialer {
     return (
       this.#addressesOf(self).length === 0 || [...book.values()].every((entry) => entry.lastHandshakeAt === undefined)
     );
+  }
+
+  /** True if this peer dials the member, or will do so again. */
+  isTrying(peer: PeerId): boolean {
+    return this.#attemptsByPeer.has(peer);
   }
 
   /** Removes and returns the pending dial with this id, once it has connected or failed. */
@@ -151,6 +166,7 @@ export class Dialer {
 
   linked({ peer }: Link): void {
     this.#giveUp(peer);
+    if (this.#failedStrangers.delete(peer)) this.#activeView.reachabilityChanged();
     // The first link may mean that this peer's own outage has ended.
     if (this.#state.links.all().length === 1) this.changedAll();
   }
@@ -172,6 +188,7 @@ export class Dialer {
 
   /** Tries a peer again soon, because something about it changed. */
   changed(peer: PeerId): void {
+    if (this.#failedStrangers.hasMoved(peer)) this.#retryStranger(peer);
     const attempts = this.#attemptsByPeer.get(peer);
     if (attempts === undefined) return;
     if (attempts.race !== undefined) {
@@ -186,6 +203,21 @@ export class Dialer {
 
   changedAll(): void {
     for (const peer of this.#attemptsByPeer.keys()) this.changed(peer);
+  }
+
+  /** Dials all missing neighbours again, even those that have never answered. */
+  retryAll(): void {
+    this.changedAll();
+    for (const peer of this.#activeView.neighbours.targets) if (this.#failedStrangers.has(peer)) this.want(peer);
+  }
+
+  #retryStranger(peer: PeerId): void {
+    this.#failedStrangers.add(peer);
+    if (this.#activeView.neighbours.targets.has(peer)) this.want(peer);
+  }
+
+  #isBeyondReach(peer: PeerId): boolean {
+    return this.#failedStrangers.has(peer) && this.#events.isReached(peer) && !this.#activeView.hubs.includes(peer);
   }
 
   /** Retries an unreachable peer because another member reaches it, at most once a minute. */
@@ -301,6 +333,16 @@ export class Dialer {
     attempts.race = undefined;
     this.#wanted.delete(peer);
     this.#events.onFailed(peer);
+    if (!this.#isMet(peer) && attempts.answeredAt === NEVER) {
+      if (!this.#failedStrangers.has(peer)) this.#activeView.reachabilityChanged();
+      this.#failedStrangers.add(peer);
+    }
+    if (this.#isBeyondReach(peer)) {
+      this.#giveUp(peer);
+      this.#state.updateBook(peer, { reachability: "unreachable" });
+      this.#events.onBeyondReach(peer);
+      return;
+    }
     // A failed first dial to a peer that was never reached does not mean that the peer is down.
     if (this.#isMet(peer) || attempts.failed >= LIMITS.dialTries) this.#events.onMissed(peer);
     if (attempts.failed < LIMITS.dialTries) {

@@ -11,10 +11,13 @@ type Redial = (peer: PeerId, pauseMs: number) => void;
 export class PartitionHealing {
   readonly #state: NodeState;
   readonly #redial: Redial;
+  readonly #isBeyondReach: (peer: PeerId) => boolean;
   #probes = 0;
 
-  constructor(state: NodeState, redial: Redial) {
+  /** @param isBeyondReach whether a member is up, but has never answered this peer. */
+  constructor(state: NodeState, redial: Redial, isBeyondReach: (peer: PeerId) => boolean) {
     this.#state = state;
+    this.#isBeyondReach = isBeyondReach;
     this.#redial = redial;
     this.probeSoon();
     this.redialWhileAlone();
@@ -68,7 +71,8 @@ export class PartitionHealing {
 
   #isGone(peer: PeerId): boolean {
     const { book, deadPeers } = this.#state;
-    return this.#state.isMember(peer) && (deadPeers.has(peer) || book.get(peer)?.reachability === "unreachable");
+    const hasFailed = deadPeers.has(peer) || book.get(peer)?.reachability === "unreachable";
+    return hasFailed && this.#state.isMember(peer) && !this.#isBeyondReach(peer);
   }
 
   /**

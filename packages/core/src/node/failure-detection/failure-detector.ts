@@ -87,11 +87,14 @@ export class FailureDetector {
 
   /** Pings newly watched peers soon, without waiting for their old timers. */
   neighboursChanged(): void {
-    for (const [peer, everyMs] of this.#activeView.neighbours.pingEveryMs) {
-      const link = this.#state.links.to(peer);
-      if (link !== undefined && this.#health.of(link).ping === undefined)
-        this.#checkWithin(link, everyMs * this.#state.random());
-    }
+    for (const { peer } of this.#state.links.inUse()) this.watchIfDue(peer);
+  }
+
+  watchIfDue(peer: PeerId): void {
+    const link = this.#state.links.to(peer);
+    const everyMs = link && this.#pingEveryMs(link);
+    if (link !== undefined && everyMs !== undefined && this.#health.of(link).ping === undefined)
+      this.#checkWithin(link, everyMs * this.#state.random());
   }
 
   /** Asks for the hashes on quiet links soon. Otherwise the status would show a difference until the next rare ping. */
@@ -138,11 +141,15 @@ export class FailureDetector {
 
   /**
    * Returns the ping interval, or `undefined` if this peer does not watch the other peer. If a member has lost contact
-   * with the other peer, this peer watches in its place, because that member may be the only watcher.
+   * with the other peer, this peer watches in its place, because that member may be the only watcher. A leaf may
+   * have no link to its assigned watcher at all, so both ends watch its links.
    */
   #pingEveryMs({ peer }: Link): number | undefined {
     const assigned = this.#activeView.neighbours.pingEveryMs.get(peer);
-    return assigned ?? (this.#reports.isMissed(peer) ? LIMITS.backupPingEveryMs : undefined);
+    if (assigned !== undefined) return assigned;
+    const reports = this.#reports;
+    const isWatched = reports.isLeaf(this.#state.self) || reports.isLeaf(peer) || reports.isMissed(peer);
+    return isWatched ? LIMITS.backupPingEveryMs : undefined;
   }
 
   #checkAfter(link: Link, delayMs: number): void {

@@ -18,9 +18,11 @@ import type { LinkId } from "../contract/input.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { SerializedRecord } from "../state/outbox.ts";
 import type { NodeState } from "../state/state.ts";
+import { entriesIn, type ReportEntry, reportBodyOf } from "./report-body.ts";
 import { ReportRelay } from "./report-relay.ts";
 
 const REPORT_TIMER = "report";
+const NEVER = Number.NEGATIVE_INFINITY;
 
 /** This peer's report about a neighbour. */
 interface OwnReport {
@@ -46,7 +48,9 @@ interface OwnRecord extends SerializedRecord {
 interface ReceivedReport {
   readonly version: number;
   readonly receivedAt: Millis;
-  readonly entryByPeer: ReadonlyMap<string, ConnectivityBody["peers"][number]>;
+  readonly body: ConnectivityBody;
+  /** The entries about members. */
+  readonly entryByPeer: ReadonlyMap<PeerId, ReportEntry>;
 }
 
 export interface ReachabilityEvents {
@@ -54,6 +58,8 @@ export interface ReachabilityEvents {
   onSuspected(peer: PeerId): void;
   /** Another member reports that a peer answers. */
   onRefuted(peer: PeerId): void;
+  /** A linked member has reported. It may have named other hubs, or become a leaf. */
+  onReport(peer: PeerId): void;
   /** Enough members report that a peer is gone, or one member reports that the peer is back. */
   onChange(peer: PeerId, isDead: boolean, suspectedBy: number): void;
 }
@@ -62,6 +68,9 @@ export interface ReachabilityEvents {
  * Collects members' reports of which peers they reach, like SWIM's suspicion mechanism. A peer counts as dead if three
  * members suspect it and no member has reported an answer since. A direct link to the peer overrides all reports.
  * Reports are not stored, and never cause data to be deleted.
+ *
+ * A **leaf**, such as a branch behind NAT, learns about the other leaves only from its **hubs**. So a peer tells its linked
+ * leaves about each change of its links.
  */
 export class ReachabilityReports {
   readonly #state: NodeState;
@@ -79,11 +88,14 @@ export class ReachabilityReports {
   #own: OwnRecord | undefined;
   /** True if links have changed since this peer's record was issued. */
   #isOutdated = true;
+  /** True if the next record must be sent even though no neighbour was lost or has returned. */
+  #isAnnouncing = false;
+  #isLeaf = false;
 
   constructor(state: NodeState, events: ReachabilityEvents) {
     this.#state = state;
     this.#events = events;
-    this.#relay = new ReportRelay(state);
+    this.#relay = new ReportRelay(state, this);
     state.byPeer.push(this.#receivedByOwner, this.#suspectorsByPeer, this.#reachersByPeer, this.#ownByPeer);
   }
 
@@ -106,13 +118,60 @@ export class ReachabilityReports {
     }
     const suspectors = [...(this.#suspectorsByPeer.get(peer) ?? [])];
     const unreachedBy = suspectors.filter((suspector) => this.#state.isMember(suspector)).sort();
+    const isReacher = (link: Link): boolean => reachers?.has(link.peer) === true;
+    // The reports of a leaf's links are always current.
     const isContradicted =
-      unreachedBy.length > 0 && reachedBy > 0 && links.inUse().every((link) => reachers?.has(link.peer));
+      unreachedBy.length > 0 &&
+      reachedBy > 0 &&
+      (this.#isLeaf ? links.inUse().some(isReacher) : links.inUse().every(isReacher));
     return { reachedBy, unreachedBy, isContradicted, isSilent: this.#ownByPeer.get(peer)?.isSilent === true };
   }
 
   isSuspected(peer: PeerId): boolean {
     return this.#suspicionOf(peer) > 0;
+  }
+
+  reaches(owner: PeerId, peer: PeerId): boolean {
+    return this.#reachersByPeer.get(peer)?.has(owner) === true;
+  }
+
+  /** True if a linked member reports a link to the peer. */
+  isReachedByLink(peer: PeerId): boolean {
+    return [...(this.#reachersByPeer.get(peer) ?? [])].some((owner) => this.#state.links.to(owner) !== undefined);
+  }
+
+  isLeaf(peer: PeerId): boolean {
+    return peer === this.#state.self ? this.#isLeaf : this.#receivedByOwner.get(peer)?.body.is_leaf === true;
+  }
+
+  /** True if a member's latest report shows that it can spare a link. */
+  isHub(peer: PeerId): boolean {
+    const { body, entryByPeer } = this.#receivedByOwner.get(peer) ?? {};
+    const linked = [...(entryByPeer?.values() ?? [])].filter(({ reachable }) => reachable);
+    return body?.is_leaf !== true && linked.length > LIMITS.hubsPerLeaf;
+  }
+
+  /** The hubs among the linked members, and the hubs that those members name. */
+  knownHubs(): PeerId[] {
+    const hubs = this.#state.links.inUse().flatMap(({ peer }) => {
+      const named = this.#receivedByOwner.get(peer)?.body.peers.filter(({ is_hub }) => is_hub) ?? [];
+      return [...(this.isHub(peer) ? [peer] : []), ...named.map(({ peer_id }) => peer_id)];
+    });
+    return [...new Set(hubs)];
+  }
+
+  setLeaf(isLeaf: boolean): void {
+    if (isLeaf === this.#isLeaf) return;
+    this.#isLeaf = isLeaf;
+    this.#announce();
+  }
+
+  /** Applies the entries about members that were unknown when a report arrived. */
+  membersChanged(): void {
+    for (const [owner, report] of this.#receivedByOwner)
+      if (report.body.summary !== undefined || report.body.peers.length > report.entryByPeer.size)
+        this.#apply(owner, report);
+    this.#linksChanged();
   }
 
   /** True if a member's latest report calls the peer unreachable, even if another member has refuted that. */
@@ -131,26 +190,45 @@ export class ReachabilityReports {
     if (!isId("peer", owner)) return rejectionOf("record_malformed", "the owner is not a peer");
     const refused = this.#checkReport(record, owner);
     if (refused !== undefined) return refused;
+    // Rate-limit each owner. Two records may arrive together although they were sent apart, so the sender is not at fault.
+    const { now, timers, links } = this.#state;
+    const waitMs = (this.#receivedByOwner.get(owner)?.receivedAt ?? NEVER) + LIMITS.connectivityEveryMs - now.monotonic;
+    const isDirect = links.get(from)?.peer === owner;
+    if (waitMs > 0) {
+      // A hub sends each record to a leaf only once.
+      if (isDirect) timers.set(`${from} report`, waitMs, () => this.receive(value, from));
+      return rejectionOf("record_superseded", "too soon after the last one");
+    }
+    const bytes = checkSignedBytes(record);
+    const proof = bytes.ok ? checkRecordProof(this.#state.crypto, record, bytes.value) : bytes;
+    if (!proof.ok) return proof.rejection;
     // Ignore an unknown body without blaming the sender: a newer version may understand it.
     if (isTombstone(record) || !hasShape(connectivityShape, record.body)) return undefined;
+    const [wasLeaf, wasHub] = [this.isLeaf(owner), this.isHub(owner)];
+    const isNew = this.#apply(owner, { version: record.version, receivedAt: now.monotonic, body: record.body });
+    if (isNew) this.#relay.add(owner, { text: JSON.stringify(record), from });
+    if (links.to(owner) === undefined) return undefined;
+    if (wasLeaf !== this.isLeaf(owner) || wasHub !== this.isHub(owner)) this.#tellLeaves();
+    this.#events.onReport(owner);
+    return undefined;
+  }
+
+  /** Makes a report its owner's latest. Returns true if the report should be forwarded. */
+  #apply(owner: PeerId, report: Omit<ReceivedReport, "entryByPeer">): boolean {
     const before = this.#receivedByOwner.get(owner)?.entryByPeer;
-    const entryByPeer = new Map(record.body.peers.map((entry) => [entry.peer_id as string, entry]));
-    const receivedAt = this.#state.now.monotonic;
-    this.#receivedByOwner.set(owner, { version: record.version, receivedAt, entryByPeer });
+    const entryByPeer = entriesIn(report.body, () => this.#membersBut(owner), before);
+    for (const peer of entryByPeer.keys()) if (!this.#state.isMember(peer)) entryByPeer.delete(peer);
+    this.#receivedByOwner.set(owner, { ...report, entryByPeer });
     for (const peer of before?.keys() ?? []) {
+      if (entryByPeer.get(peer)?.reachable === true) continue;
       const reachers = this.#reachersByPeer.get(peer);
       if (reachers?.delete(owner) === true && reachers.size === 0) this.#reachersByPeer.delete(peer);
     }
     for (const [peer, { reachable }] of entryByPeer)
       if (reachable) this.#reachersByPeer.set(peer, (this.#reachersByPeer.get(peer) ?? new Set()).add(owner));
     let isNew = false;
-    for (const [peer, entry] of entryByPeer) {
-      // Reports about peers that are not members are neither kept nor passed on.
-      if (!this.#state.isMember(peer as PeerId)) continue;
-      isNew = this.#handleEntry(peer as PeerId, owner, entry, before?.get(peer)) || isNew;
-    }
-    if (isNew) this.#relay.add(owner, { text: JSON.stringify(record), from });
-    return undefined;
+    for (const [peer, entry] of entryByPeer) isNew = this.#handleEntry(peer, owner, entry, before?.get(peer)) || isNew;
+    return isNew;
   }
 
   /** Reports a neighbour as gone because its link is silent. */
@@ -168,9 +246,18 @@ export class ReachabilityReports {
     this.#publishSoon(report.reportedAt + LIMITS.lossReportedEveryMs - this.#state.now.monotonic);
   }
 
+  /** Stops reporting a peer as gone, because this peer cannot tell. */
+  withdraw(peer: PeerId): void {
+    if (this.#ownByPeer.get(peer)?.reachable !== false) return;
+    this.#ownByPeer.delete(peer);
+    this.#isOutdated = true;
+    this.#suspectorsByPeer.get(peer)?.delete(this.#state.self);
+    this.#updateVerdict(peer);
+  }
+
   /** Reports a neighbour as reachable: a link is live, or it answered while others suspected it. */
   reached(peer: PeerId): void {
-    this.#isOutdated = true;
+    this.#linksChanged();
     const report = this.#ownReportOf(peer);
     const isReturn = !report.reachable || report.change === "return";
     const change = isReturn ? "return" : this.isSuspected(peer) ? "answer" : report.change;
@@ -189,7 +276,7 @@ export class ReachabilityReports {
 
   /** Handles the end of a link to a peer. Other members' reports may now make the peer count as dead. */
   unlinked(peer: PeerId): void {
-    this.#isOutdated = true;
+    this.#linksChanged();
     this.#updateVerdict(peer);
   }
 
@@ -208,7 +295,7 @@ export class ReachabilityReports {
   }
 
   #checkReport(record: SignedRecord, owner: PeerId): Rejection | undefined {
-    const { customerId, self, crypto, now } = this.#state;
+    const { customerId, self } = this.#state;
     if (record.customer_id !== customerId) return rejectionOf("record_foreign", record.customer_id);
     if (record.id !== owner) return rejectionOf("record_malformed", "not the owner's peer id");
     if (isTombstone(record)) return rejectionOf("record_not_deletable", record.kind);
@@ -221,23 +308,11 @@ export class ReachabilityReports {
     if (isAhead(record, at)) return rejectionOf("record_ahead");
     const standing = this.#state.standingOf(owner);
     if (standing === undefined) return rejectionOf("record_owner_unknown", owner);
-    if (standing !== "member") return rejectionOf("record_owner_ended", owner);
-    // Rate-limit each owner. Two records may arrive together although they were sent apart, so the sender is not at
-    // fault. The next record repeats the information.
-    if (held !== undefined && now.monotonic < held.receivedAt + LIMITS.connectivityEveryMs)
-      return rejectionOf("record_superseded", "too soon after the last one");
-    const bytes = checkSignedBytes(record);
-    const proof = bytes.ok ? checkRecordProof(crypto, record, bytes.value) : bytes;
-    return proof.ok ? undefined : proof.rejection;
+    return standing === "member" ? undefined : rejectionOf("record_owner_ended", owner);
   }
 
   /** Handles a member's report about one peer. Returns true if the report should be forwarded. */
-  #handleEntry(
-    peer: PeerId,
-    owner: PeerId,
-    entry: ConnectivityBody["peers"][number],
-    before: ConnectivityBody["peers"][number] | undefined,
-  ): boolean {
+  #handleEntry(peer: PeerId, owner: PeerId, entry: ReportEntry, before: ReportEntry | undefined): boolean {
     const suspicion = this.#suspicionOf(peer);
     if (!entry.reachable) {
       if (before?.reachable === false) return false;
@@ -283,29 +358,63 @@ export class ReachabilityReports {
     this.#events.onChange(peer, isDead, suspicion);
   }
 
+  #membersBut(owner: PeerId): PeerId[] {
+    return this.#state.members().filter((peer) => peer !== owner);
+  }
+
+  #linkedLeaves(): Link[] {
+    return this.#state.links.inUse().filter(({ peer }) => this.isLeaf(peer) && this.#state.isMember(peer));
+  }
+
+  #linksChanged(): void {
+    this.#isOutdated = true;
+    this.#tellLeaves();
+  }
+
+  #tellLeaves(): void {
+    if (!this.#isAnnouncing && this.#linkedLeaves().length > 0) this.#announce();
+  }
+
+  #announce(): void {
+    this.#isAnnouncing = true;
+    this.#publishSoon(0);
+  }
+
   /** Reports the changes after a delay, unless enough others report them first. */
   #publishSoon(delayMs: number): void {
     const { now, timers } = this.#state;
     // Keep twice the minimum interval. Link delays vary, and receivers drop a record that arrives too soon after its
     // owner's previous record.
-    const sinceLastMs = now.monotonic - (this.#own?.madeAt ?? Number.NEGATIVE_INFINITY);
-    const leastMs = Math.max(0, delayMs, 2 * LIMITS.connectivityEveryMs - sinceLastMs);
+    const sinceLastMs = now.monotonic - (this.#own?.madeAt ?? NEVER);
+    const sendingMs = (this.#linkedLeaves().length * (this.#own?.text.length ?? 0)) / LIMITS.leafReportBytesPerMs;
+    const leastMs = Math.max(0, delayMs, Math.max(2 * LIMITS.connectivityEveryMs, sendingMs) - sinceLastMs);
     timers.setSooner(REPORT_TIMER, leastMs + this.#state.random() * LIMITS.reportSpreadMs, () => this.#publish());
   }
 
   #publish(): void {
     for (const [peer, report] of this.#ownByPeer)
       if (report.change === "loss" && this.#suspicionOf(peer) > LIMITS.suspicionThreshold) report.change = undefined;
-    if (![...this.#ownByPeer.values()].some(({ change }) => change !== undefined)) return;
+    if (!this.#isAnnouncing && ![...this.#ownByPeer.values()].some(({ change }) => change !== undefined)) return;
+    this.#isAnnouncing = false;
     this.issue();
-    if (this.#own !== undefined) this.#relay.add(this.#state.self, { text: this.#own.text, from: undefined });
+    const own = this.#own;
+    if (own === undefined) return;
+    this.#relay.add(this.#state.self, { text: own.text, from: undefined });
+    for (const link of this.#linkedLeaves()) {
+      this.#sentVersion.of(link).version = own.version;
+      this.#state.outbox.sendRecords(link.id, [own]);
+    }
   }
 
   /** Creates this peer's current record. */
   protected issue(): void {
     const { crypto, identity, self, customerId, now } = this.#state;
     if (!this.#state.isMember(self)) return;
-    const linked = this.#state.links.inUse().map(({ peer }) => ({ peer_id: peer, reachable: true }));
+    const peers = this.#state.links.inUse().map(({ peer }) => peer);
+    const hasLeaves = this.#linkedLeaves().length > 0;
+    const hubs = (hasLeaves ? peers : []).filter((peer) => this.isHub(peer)).sort();
+    const named = new Set(hubs.slice(0, LIMITS.hubsPerLeaf));
+    const linked = peers.map((peer) => ({ peer_id: peer, reachable: true, ...(named.has(peer) && { is_hub: true }) }));
     const lost = [...this.#ownByPeer]
       .filter(([peer, { reachable }]) => !reachable && this.#state.isMember(peer))
       .map(([peer, report]) => ({
@@ -313,30 +422,33 @@ export class ReachabilityReports {
         reachable: false,
         last_seen_at: rfc3339FromMs(report.lastSeenAt),
       }));
-    const peers = [...linked, ...lost].slice(0, LIMITS.connectivityPeers).map((entry) => {
+    const entries = [...linked, ...lost].map((entry): ReportEntry => {
       const { confirmed = 0 } = this.#ownByPeer.get(entry.peer_id) ?? {};
       return confirmed === 0 ? entry : { ...entry, confirmed };
     });
+    const isNotable = ({ peer_id }: ReportEntry): boolean =>
+      named.has(peer_id) || this.#ownByPeer.get(peer_id)?.change !== undefined;
+    const reported = reportBodyOf(entries, hasLeaves ? this.#membersBut(self) : undefined, isNotable);
+    const body = { ...reported, ...(this.#isLeaf && { is_leaf: true }) };
     for (const report of this.#ownByPeer.values()) {
       if (report.change !== undefined) report.reportedAt = now.monotonic;
       report.change = undefined;
     }
     const version = nextVersion(this.#own?.version, this.#state.time.forWrites);
     const head = { kind: "connectivity", id: self, version, customerId };
-    const text = JSON.stringify(issueRecord(crypto, identity, head, { body: { peers } }));
+    const text = JSON.stringify(issueRecord(crypto, identity, head, { body }));
     this.#own = { version, text, madeAt: now.monotonic };
     this.#isOutdated = false;
   }
 
   #ownReportOf(peer: PeerId): OwnReport {
-    const never = Number.NEGATIVE_INFINITY;
     const report = this.#ownByPeer.get(peer) ?? {
       reachable: true,
       isSilent: false,
       confirmed: 0,
-      lastSeenAt: never,
+      lastSeenAt: NEVER,
       change: undefined,
-      reportedAt: never,
+      reportedAt: NEVER,
     };
     this.#ownByPeer.set(peer, report);
     return report;

@@ -7,14 +7,13 @@ import * as LIMITS from "../../base/limits.ts";
 import type { Millis } from "../../base/time.ts";
 import { hasShape, object, text } from "../../encoding/shape.ts";
 import type { PeerId } from "../../identity/id.ts";
+import { TAG_LENGTH, tagOf, tagsIn } from "../../kinds/connectivity.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 
 const TIMER = "wide presence";
 /** The feature of the peers that understand these lists. */
 const FEATURE = "fleets";
-/** A list consists of the last characters of each id, which are 40 bits of a hash. */
-const TAG_LENGTH = 8;
 const MOST_LISTED = 50_000;
 const SENT_AFTER_MS = 50;
 const LEAST_PAUSE_MS = 2 * LIMITS.connectivityEveryMs;
@@ -94,15 +93,6 @@ export class WidePresence {
     const features = this.#state.registry.liveOne("peer", peer, peer)?.body.features;
     return Array.isArray(features) && features.includes(FEATURE);
   }
-}
-
-function tagOf(peer: PeerId): string {
-  return peer.slice(-TAG_LENGTH);
-}
-
-function tagsIn(list: string): ReadonlySet<string> {
-  const starts = Array.from({ length: list.length / TAG_LENGTH }, (_, index) => index * TAG_LENGTH);
-  return new Set(starts.map((start) => list.slice(start, start + TAG_LENGTH)));
 }
 
 /** The lists need no signature: they are never passed on, and the link authenticates them. */

@@ -145,7 +145,11 @@ export class NodeState {
     };
     for (const { owner, key } of options.stored.records) this.keyByOwner.set(owner, key);
     this.keyByOwner.set(this.self, base64urlFromBytes(options.identity.publicKey));
-    for (const entry of options.stored.book) this.book.set(entry.peer, frozenCopy({ ...entry, reachability: "idle" }));
+    for (const entry of options.stored.book) {
+      // A member that has never answered is not dialled again just because of a restart.
+      const reachability = entry.lastHandshakeAt === undefined ? entry.reachability : "idle";
+      this.book.set(entry.peer, frozenCopy({ ...entry, reachability }));
+    }
     // A peer with other members does not open again after a restart.
     if (options.open !== undefined && !this.hasOtherMembers()) this.openTo(options.open);
   }
