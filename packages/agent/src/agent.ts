@@ -1,6 +1,6 @@
 import * as nodeCrypto from "node:crypto";
 import { type Crypto, cryptoFromNode, type Notice } from "@arctic/core";
-import { RecentLines } from "@arctic/dataplane";
+import { lastCrashIn, RecentLines } from "@arctic/dataplane";
 import { type AgentConfig, settingsForNextStart } from "./base/config/settings.ts";
 import { type Clock, systemClock } from "./base/host/clock.ts";
 import { createLog } from "./base/host/log.ts";
@@ -47,8 +47,14 @@ export function createAgent(config: AgentConfig, parts: AgentParts = {}): Agent 
   return {
     async start() {
       if (running !== undefined) throw new Error("the agent is already running");
-      const recentLog = () => recent.text;
-      running = await startRunning(() => present, { clock, crypto, log, recentLog, onNotice: parts.onNotice });
+      const logTexts = () => {
+        const crash = lastCrashIn(present.stateDir);
+        return [
+          { name: "agent log", text: recent.text },
+          ...(crash === undefined ? [] : [{ name: "agent's last crash", text: crash }]),
+        ];
+      };
+      running = await startRunning(() => present, { clock, crypto, log, logTexts, onNotice: parts.onNotice });
     },
     async stop() {
       const ending = running;

@@ -1,4 +1,6 @@
 import { existsSync } from "node:fs";
+import { hideSecrets } from "@arctic/client/portable";
+import { RecentLines, recordCrashes } from "@arctic/dataplane";
 import { type Agent, createAgent } from "./agent.ts";
 import { commandFromArguments, helpText } from "./base/config/command-line.ts";
 import {
@@ -58,7 +60,13 @@ function once(configPath: string | undefined, work: (config: AgentConfig) => str
 }
 
 async function run(configPath: string | undefined): Promise<void> {
-  const agent = createAgent(configOrFail(configPath));
+  const config = configOrFail(configPath);
+  const recent = new RecentLines();
+  const writeLog = (line: string): void => {
+    recent.add(line);
+    process.stderr.write(line);
+  };
+  const agent = createAgent(config, { writeLog });
   const serviceManager = await connectToServiceManager();
   let isStopping = false;
   const stop = () => {
@@ -76,6 +84,7 @@ async function run(configPath: string | undefined): Promise<void> {
   process.on("SIGHUP", () => reload(agent, configPath));
   try {
     await agent.start();
+    recordCrashes(config.stateDir, recent, hideSecrets);
   } catch (error) {
     if (!isStopping) fail(EXIT.failed, messageOf(error));
   }

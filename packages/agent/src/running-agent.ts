@@ -11,6 +11,7 @@ import {
   type LicenseRoot,
   type Notice,
 } from "@arctic/core";
+import { TokenBucket } from "@arctic/core/internal/pacing";
 import { connectDataplane } from "@arctic/dataplane";
 import { DashboardSessions } from "./api/access/dashboard-sessions.ts";
 import { reportStates } from "./api/events/state-reporter.ts";
@@ -60,11 +61,13 @@ import { Tickets } from "./storage/state/tickets.ts";
 import { createJournalingStore } from "./storage/store/idempotency-journal.ts";
 import type { LocalMetadata } from "./storage/store/store.ts";
 
+const EVICTION_WARNING_EVERY_MS = 600_000;
+
 export interface Dependencies {
   readonly clock: Clock;
   readonly crypto: Crypto;
   readonly log: Log;
-  readonly recentLog: () => string;
+  readonly logTexts: () => { name: string; text: string }[];
   /** Receives core's notices after the agent has handled them. */
   readonly onNotice?: ((notice: Notice) => void) | undefined;
 }
@@ -247,7 +250,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     dashboard: new DashboardSessions(crypto),
     files: new StaticFiles(dashboardFolder()),
     openDataplane: () => connectDataplane(fixed.dataplaneSocket),
-    recentLog: given.recentLog,
+    logTexts: given.logTexts,
     store,
     storedOutcomes: state.outcomes,
     gauges: {
@@ -259,6 +262,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     },
   };
   const api = createApi(context);
+  const evictionWarnings = new TokenBucket(1, 1 / EVICTION_WARNING_EVERY_MS);
 
   try {
     server = await startApiServer({
@@ -275,6 +279,11 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       },
       onUpgrade: (request, socket, head) => transport.acceptUpgrade(request, socket, head),
       linkPort: () => peer?.dataplane.linkPort,
+      memberCount: () => peer?.otherMembers().length ?? 0,
+      onEvicted: () => {
+        const reason = "too many connections are open, so the oldest one of the busiest source was closed";
+        if (evictionWarnings.take(1, clock.elapsedMs())) log.warn("agent.connection_limit", { reason });
+      },
       onLargeSegments: (error) => log.warn("agent.segments_not_limited", { reason: String(error) }),
     });
     port = server.port;

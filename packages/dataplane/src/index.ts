@@ -1,4 +1,5 @@
 export { forbiddenKindOf } from "./base/addresses/forbidden-addresses.ts";
+export { lastCrashIn, recordCrashes } from "./base/linux/last-crash.ts";
 export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./base/linux/log.ts";
 export type { ActivityReport } from "./base/path-reports.ts";
 export type { ObservedChange } from "./compat/exports/watch.ts";

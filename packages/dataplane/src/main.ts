@@ -3,6 +3,7 @@ import { readFile } from "node:fs/promises";
 import { release } from "node:os";
 import { join } from "node:path";
 import { WITHOUT_CAPABILITY } from "@arctic/core/faults";
+import { recordCrashes } from "./base/linux/last-crash.ts";
 import { createBatchedLog, createLog, type Log, messageOf, RecentLines } from "./base/linux/log.ts";
 import { returnMemoryWhenQuiet } from "./base/linux/memory-return.ts";
 import { HERE, type InnerNamespace, openInnerNamespace, type Within } from "./base/linux/namespace.ts";
@@ -108,6 +109,7 @@ async function run(config: Config): Promise<void> {
   const group = config.controlGroup === undefined ? undefined : await groupId(config.controlGroup);
   const access = withDenialLog(withPacketLog(withErrorResender(await optionsFrom(config, log))));
   const options = { ...access, uplinks: new Uplinks({ ...config, ...access }) };
+  recordCrashes(config.stateDir, recent);
   options.inner?.keep();
   const traffic: TrafficMeter = new TrafficMeter({
     ...config,

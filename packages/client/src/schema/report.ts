@@ -58,7 +58,10 @@ const reportSchema = z.object({
     z.object({
       peer_id: peerId,
       state: peerStateSchema,
+      /** Absent unless it was measured, which it is not on a relayed path. */
       rtt_ms: z.number().optional(),
+      /** The peer that relays the path. Absent if the path is direct. */
+      relay_id: peerId.optional(),
       /**
        * The path's own loss rate, from 0 to 1: the share of TCP segments that were retransmitted. While packet
        * duplication masks retransmissions, it is the probes' loss rate. Absent if no traffic goes to the peer.

@@ -1,4 +1,5 @@
 import { type FaultCode, fault, faultKey, faultText, type MissingWireguard } from "@arctic/core/faults";
+import { lastCrashIn } from "../base/linux/last-crash.ts";
 import type { RecentLines } from "../base/linux/log.ts";
 import type { Runner } from "../base/linux/runner.ts";
 import { INSPECTION_TIMING } from "../base/timing/diagnose.ts";
@@ -120,7 +121,9 @@ export async function inspectHost(
   if (!withTexts) return { findings, texts: [] };
   const planText = { name: "plan", text: cut(JSON.stringify(plan, null, 1)) };
   const logText = { name: "dataplane log", text: log.text };
-  return { findings, texts: [planText, ...tableTexts(host), ...(await kernelTexts(options)), logText] };
+  const crash = lastCrashIn(state.path);
+  const crashTexts = crash === undefined ? [] : [{ name: "dataplane's last crash", text: crash }];
+  return { findings, texts: [planText, ...tableTexts(host), ...(await kernelTexts(options)), logText, ...crashTexts] };
 }
 
 /**

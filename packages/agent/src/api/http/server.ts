@@ -26,6 +26,10 @@ export interface ServerOptions {
   readonly onUpgrade: (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
   /** The port on which this host's data plane accepts links, or `undefined` while it is unknown. */
   readonly linkPort?: () => number | undefined;
+  /** The number of other members, each of which may keep connections open. */
+  readonly memberCount?: () => number;
+  /** Called for each connection that is closed because too many are open. */
+  readonly onEvicted?: () => void;
   /** Called if the size of TCP segments cannot be limited. The server works without that limit on most paths. */
   readonly onLargeSegments?: (error: unknown) => void;
 }
@@ -66,7 +70,7 @@ export async function startApiServer(options: ServerOptions): Promise<ApiServer>
   // After TLS 1.3's session tickets, Nagle's algorithm would hold each first reply back for a delayed ACK (40 ms).
   const front = createTcpServer({ pauseOnConnect: false, noDelay: true }, (socket) => {
     socket.on("error", () => socket.destroy());
-    const connection = admit(socket, open);
+    const connection = admit(socket, open, options);
     peek(socket, options.clock, (first) => {
       const isLink = first[0] === TLS_HANDSHAKE && offeredProtocols(first)[0]?.startsWith(LINK_PROTOCOL_PREFIX);
       if (isLink === true) passLink(connection, options);
@@ -141,7 +145,7 @@ function prepare(server: HttpServer, onUpgrade: ServerOptions["onUpgrade"]): voi
   server.emit("listening");
 }
 
-function admit(socket: Socket, open: Set<OpenConnection>): OpenConnection {
+function admit(socket: Socket, open: Set<OpenConnection>, options: ServerOptions): OpenConnection {
   const source = sourceOf(plainAddress(socket.remoteAddress ?? ""));
   const connection: OpenConnection = { socket, source, isProven: false, isLink: false };
   const tuple = fourTuple(socket);
@@ -151,10 +155,11 @@ function admit(socket: Socket, open: Set<OpenConnection>): OpenConnection {
     open.delete(connection);
     if (connectionByTuple.get(tuple) === connection) connectionByTuple.delete(tuple);
   });
-  const ending = connectionToEvict(open);
+  const ending = connectionToEvict(open, options.memberCount?.());
   if (ending !== undefined) {
     open.delete(ending);
     ending.socket.destroy();
+    options.onEvicted?.();
   }
   return connection;
 }

@@ -61,8 +61,8 @@ export interface ApiContext {
   readonly files: StaticFiles;
   /** Connects to the host's data plane for one request. If it is not running, the error says what to do. */
   readonly openDataplane: () => Promise<DataplaneClient>;
-  /** The agent's latest log lines. */
-  readonly recentLog: () => string;
+  /** The agent's latest log lines, and the cause of its last crash. */
+  readonly logTexts: () => { name: string; text: string }[];
   readonly store: JournalingStore;
   /** Outcomes of requests from before the agent started, oldest first. */
   readonly storedOutcomes: readonly StoredOutcome[];

@@ -47,13 +47,13 @@ function stateReport(call: Call<"getReport">): Report {
  * checks say why.
  */
 async function hostReport(call: Call<"getReport">, withTexts: boolean): Promise<Partial<Report>> {
-  const log = { name: "agent log", text: call.context.recentLog() };
+  const logs = withTexts ? call.context.logTexts() : [];
   try {
     const { findings, texts } = await askDataplane(call, (dataplane) => dataplane.inspect(withTexts));
-    return { findings, ...(withTexts ? { texts: [log, ...texts] } : {}) };
+    return { findings, ...(withTexts ? { texts: [...logs, ...texts] } : {}) };
   } catch (error) {
     if (!(error instanceof Problem)) throw error;
-    return withTexts ? { texts: [log, { name: "data plane", text: error.message }] } : {};
+    return withTexts ? { texts: [...logs, { name: "data plane", text: error.message }] } : {};
   }
 }
 
@@ -99,13 +99,16 @@ function conditionOf({ dataplane }: LocalPeer, view: PeerView): Report["links"][
 function pathTo(
   peer: LocalPeer,
   { peerId, rttMs }: PeerView,
-): Pick<Report["links"][number], "rtt_ms" | "loss" | "repair_bps"> {
+): Pick<Report["links"][number], "rtt_ms" | "loss" | "repair_bps" | "relay_id"> {
   const path = peer.dataplane.linkTo(peerId)?.path;
-  const rtt = path?.rtt_ms ?? rttMs;
+  const { relay_id } = peer.dataplane.pathTo(peerId);
+  // The agents may have a direct link while the traffic takes a relay.
+  const rtt = path?.rtt_ms ?? (relay_id === undefined ? rttMs : undefined);
   const repair = peer.dataplane.repairTo(peerId);
   const loss = peer.dataplane.lossTo(peerId)?.share;
   return {
     ...(rtt === undefined ? {} : { rtt_ms: rtt }),
+    ...(relay_id === undefined ? {} : { relay_id }),
     ...(loss === undefined ? {} : { loss }),
     ...(repair?.is_repairing === true ? { repair_bps: repair.copy_bps } : {}),
   };

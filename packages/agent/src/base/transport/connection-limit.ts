@@ -11,15 +11,18 @@ export interface CountedConnection {
 const MAX_CONNECTIONS = 300;
 /** At the connection limit, this many of the oldest proven connections are protected from eviction. */
 const PROVEN_SLOTS = 200;
+/** A member may have its agent's link here, and the links of a data plane whose own port is blocked. */
+const SLOTS_PER_MEMBER = 4;
 
 /**
  * Chooses the connection to close if too many are open: the oldest connection of the source that has the most. So new
  * connections are still accepted at the limit, and a source that opens many evicts its own. `open` lists the oldest
- * first.
+ * first. Each of the cluster's members raises the limit.
  */
-export function connectionToEvict<C extends CountedConnection>(open: ReadonlySet<C>): C | undefined {
-  if (open.size <= MAX_CONNECTIONS) return undefined;
-  const staying = new Set([...open].filter(({ isProven }) => isProven).slice(0, PROVEN_SLOTS));
+export function connectionToEvict<C extends CountedConnection>(open: ReadonlySet<C>, members = 0): C | undefined {
+  const ofMembers = members * SLOTS_PER_MEMBER;
+  if (open.size <= MAX_CONNECTIONS + ofMembers) return undefined;
+  const staying = new Set([...open].filter(({ isProven }) => isProven).slice(0, PROVEN_SLOTS + ofMembers));
   const others = [...open].filter((connection) => !staying.has(connection));
   let busiest: readonly C[] = [];
   // On a tie, the source with the oldest connection is chosen.

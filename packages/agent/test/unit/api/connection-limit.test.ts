@@ -13,6 +13,16 @@ describe("the connection evicted at the connection limit", () => {
     expect(placeToEnd(connections(300, () => "192.0.2.1"))).toBeUndefined();
   });
 
+  it("is none of the links of 500 members", () => {
+    const stranger = connections(1, () => "192.0.2.9");
+    const open = new Set([
+      ...connections(2000, () => "192.0.2.1", true),
+      ...connections(300, (index) => `source ${index}`),
+    ]);
+    expect(connectionToEvict(open, 500)).toBeUndefined();
+    expect(connectionToEvict(new Set([...open, ...stranger]), 500)?.isProven).toBe(false);
+  });
+
   it("is the oldest of the busiest source", () => {
     const quiet = connections(100, () => "192.0.2.1");
     const busy = connections(101, () => "192.0.2.2");
