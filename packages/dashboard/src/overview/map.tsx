@@ -37,39 +37,59 @@ export function ClusterMap({
   const lines = paths.flatMap((path) => {
     const ends = [path.reporter_id, path.peer_id].sort();
     const [from, to] = ends.map((id) => positionById.get(id));
-    return from === undefined || to === undefined ? [] : { key: ends.join(" "), from, to, path };
+    const via = positionById.get(path.relay_id ?? "");
+    return from === undefined || to === undefined ? [] : { key: ends.join(" "), from, to, via, path };
   });
   return (
     <figure class="map" ref={frame} aria-label="Map of the sites">
       {/* biome-ignore lint/a11y/noSvgWithoutTitle: the figure has a label, and each site and path its own. */}
       <svg width={width} height={height}>
-        {lines.map(({ key, from, to, path }) => (
-          <Line key={key} from={from} to={to} path={path} hasText={width > 560} />
+        {lines.map(({ key, ...line }) => (
+          <Line key={key} {...line} hasText={width > 560} />
         ))}
         {positions.map((position) => (
           <SiteMark key={position.site.id} position={position} />
         ))}
       </svg>
       <ul class="unseen" aria-label="Paths between the sites">
-        {lines.map(({ key, from, to, path }) => (
-          <li key={key}>{`${from.site.name} and ${to.site.name}: ${textOf(path)}`}</li>
+        {lines.map(({ key, from, to, via, path }) => (
+          <li key={key}>{`${from.site.name} and ${to.site.name}: ${textOf(path, via)}`}</li>
         ))}
       </ul>
     </figure>
   );
 }
 
-function Line({ from, to, path, hasText }: { from: Position; to: Position; path: Path; hasText: boolean }) {
+interface LineProps {
+  readonly from: Position;
+  readonly to: Position;
+  /** The relay. A relayed path is dotted, and bends towards its relay. */
+  readonly via: Position | undefined;
+  readonly path: Path;
+  readonly hasText: boolean;
+}
+
+function Line({ from, to, via, path, hasText }: LineProps) {
   const rate = totalRateOf(path);
   const thickness = Math.min(7, 1.5 + Math.log10(1 + rate / 10_000));
   // Place the label off-center, because the lines cross in the middle.
   const x = from.x * 0.6 + to.x * 0.4;
   const y = from.y * 0.6 + to.y * 0.4;
+  const title = <title>{`${from.site.name} – ${to.site.name}: ${textOf(path, via)}`}</title>;
   return (
     <g class={`path ${TONES[path.condition ?? "idle"]}`}>
-      <line x1={from.x} y1={from.y} x2={to.x} y2={to.y} stroke-width={thickness}>
-        <title>{`${from.site.name} – ${to.site.name}: ${textOf(path)}`}</title>
-      </line>
+      {via === undefined ? (
+        <line x1={from.x} y1={from.y} x2={to.x} y2={to.y} stroke-width={thickness}>
+          {title}
+        </line>
+      ) : (
+        <path
+          d={`M ${from.x} ${from.y} C ${via.x} ${via.y} ${via.x} ${via.y} ${to.x} ${to.y}`}
+          stroke-width={thickness}
+        >
+          {title}
+        </path>
+      )}
       {hasText && path.rtt_ms !== undefined && path.condition !== "broken" && (
         <text x={x} y={y} text-anchor="middle" dominant-baseline="middle">
           {rate > 0 ? `${millisText(path.rtt_ms)} · ${rateText(rate)}` : millisText(path.rtt_ms)}
@@ -111,12 +131,13 @@ function layOut(sites: readonly SiteSummary[], width: number, height: number): P
   return positions.map((position) => ({ ...position, y: position.y - middle + height / 2 }));
 }
 
-function textOf(path: Path): string {
+function textOf(path: Path, via: Position | undefined): string {
   const { state, condition, rtt_ms, loss, flows_open } = path;
   if (condition === "broken") return condition;
   const rate = totalRateOf(path);
   const parts = [
     condition ?? state,
+    ...(via === undefined ? [] : [`via ${via.site.name}`]),
     ...(rtt_ms === undefined ? [] : [`${millisText(rtt_ms)} round trip`]),
     ...(loss === undefined ? [] : [`${lossText(loss)} lost`]),
     ...(rate === 0 ? [] : [rateText(rate)]),

@@ -13,6 +13,8 @@ export interface PeerLink extends ByteSink {
   readonly localAddress: string | undefined;
   readonly remoteAddress: string | undefined;
   readonly isRelayed: boolean;
+  /** True if the kernel sees only a part of the path. The round trip is then assumed, and not measured. */
+  readonly isIndirect?: boolean;
   /** The segments that the link has sent, and the retransmissions among them. */
   readonly segments: { readonly sent: number; readonly resent: number };
   /** What the other side can do. */

@@ -53,7 +53,7 @@ export class TlsLink implements PeerLink {
   /** Whether the link runs over a relay. The kernel then knows nothing of its path. */
   readonly isRelayed: boolean;
   readonly traffic: TrafficCounter;
-  readonly #isIndirect: boolean;
+  readonly isIndirect: boolean;
   readonly #options: LinkOptions;
   readonly #socket: TLSSocket;
   #preface: Buffer = Buffer.alloc(0);
@@ -80,7 +80,7 @@ export class TlsLink implements PeerLink {
     this.#options = options;
     this.#socket = options.socket;
     this.isRelayed = fdOf(options.socket) === undefined;
-    this.#isIndirect = this.isRelayed || isForwardedByAgent(options.socket);
+    this.isIndirect = this.isRelayed || isForwardedByAgent(options.socket);
     const version = LINK_VERSIONS.find((one) => String(options.socket.alpnProtocol).endsWith(`/${one}`));
     this.capabilities = capabilitiesOf(version ?? LINK_VERSIONS[0]);
     this.localAddress = withoutMapping(options.socket.localAddress);
@@ -97,7 +97,7 @@ export class TlsLink implements PeerLink {
 
   /** Round-trip time of the path, as the kernel measured it. */
   get roundTripMs(): number {
-    return this.#isIndirect ? TLS_LINK_TIMING.indirectRoundTripMs : (measurePath(this.#socket)?.roundTripMs ?? 0);
+    return this.isIndirect ? TLS_LINK_TIMING.indirectRoundTripMs : (measurePath(this.#socket)?.roundTripMs ?? 0);
   }
 
   get segments(): PathMeasure["segments"] {
@@ -116,7 +116,7 @@ export class TlsLink implements PeerLink {
 
   /** Leaves one segment to the headers of TLS and of the frames. */
   get roomBytes(): number {
-    const path = this.#isIndirect ? undefined : measurePath(this.#socket);
+    const path = this.isIndirect ? undefined : measurePath(this.#socket);
     if (path === undefined) return Number.POSITIVE_INFINITY;
     const windowBytes = this.#smallFlows?.windowBytes(path, this.#rate?.state) ?? path.windowBytes;
     return windowBytes - path.inFlightBytes - path.unsentBytes - path.segmentBytes;
@@ -150,7 +150,7 @@ export class TlsLink implements PeerLink {
 
   /** Undefined if the kernel knows nothing of the path. */
   takeSample(): LinkSample | undefined {
-    const path = this.#isIndirect ? undefined : measurePath(this.#socket);
+    const path = this.isIndirect ? undefined : measurePath(this.#socket);
     if (path?.isIdle !== false) busyLinks.delete(this);
     if (path === undefined || this.remoteAddress === undefined) return undefined;
     const { bytes, isBacklogged } = this.#sampled;
@@ -228,7 +228,7 @@ export class TlsLink implements PeerLink {
 
   #findRate(): PathRate | undefined {
     const { fingerprint, localAddress, remoteAddress } = this;
-    const path = this.#isIndirect ? undefined : measurePath(this.#socket);
+    const path = this.isIndirect ? undefined : measurePath(this.#socket);
     if (path === undefined || localAddress === undefined || remoteAddress === undefined) return undefined;
     const rate = pathRateOf({ fingerprint, localAddress, address: withoutZone(remoteAddress) });
     rate.confirm(path.leastRoundTripMs);

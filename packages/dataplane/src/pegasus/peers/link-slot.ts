@@ -89,7 +89,7 @@ export function twinsOf(
 }
 
 export function pathOf(slots: readonly LinkSlot[]): PegasusCounters["links"][number]["path"] {
-  const up = slots.flatMap((slot) => (slot.state === "up" ? [slot.link] : []));
+  const up = slots.flatMap((slot) => (slot.state === "up" && slot.link.isIndirect !== true ? [slot.link] : []));
   const [first] = up;
   if (first === undefined) return undefined;
   const sum = (key: "sent" | "resent") => up.reduce((total, { segments }) => total + segments[key], 0);

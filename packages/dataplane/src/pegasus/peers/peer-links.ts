@@ -115,7 +115,7 @@ export class PeerLinks {
     return this.#slots.filter(({ state }) => state === "up").length;
   }
 
-  /** The path to the peer as the kernel sees it. Undefined while no link is up. */
+  /** The path to the peer as the kernel sees it. Undefined while no direct link is up. */
   get path(): PegasusCounters["links"][number]["path"] {
     return pathOf(this.#slots);
   }
