@@ -195,8 +195,13 @@ export interface Pegasus {
   /** SHA-256 of the link certificate, in lower-case hex. */
   readonly tlsFingerprint: string;
   readonly relayEngine: string;
-  /** Applies a plan. Flows of unchanged services and peers continue. Flows of removed services and peers are reset. */
-  apply(plan: PegasusPlan): Promise<void>;
+  /**
+   * Applies a plan. Flows of unchanged services and peers continue. Flows of removed services and peers are reset.
+   * @param sparesFormerWorkers true while the kernel still hands new connections to the workers of a former data plane.
+   */
+  apply(plan: PegasusPlan, sparesFormerWorkers?: boolean): Promise<void>;
+  /** Gives the workers of a former data plane the current plan, if {@link apply} has spared them. */
+  retireFormerWorkers?(): void;
   counters(): Promise<PegasusCounters>;
   /** The number of implausible values that were dropped from the workers' reports. */
   droppedValues?(): number;

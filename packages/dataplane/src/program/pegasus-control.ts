@@ -30,6 +30,8 @@ export class PegasusControl {
   /** Undefined until Pegasus has started. */
   running: Pegasus | undefined;
   readonly #options: PegasusControlOptions;
+  /** False until the kernel's rules name this data plane's packet log. Former workers get the new connections until then. */
+  #hasKernel = false;
   #fault: Fault<"pegasus_failed"> | undefined;
 
   constructor(options: PegasusControlOptions) {
@@ -69,12 +71,18 @@ export class PegasusControl {
   /** Sends the plan to Pegasus. A failure appears in {@link report}. */
   async apply(plan: NetworkPlan, allocations: Allocations, paths: KnownPaths): Promise<void> {
     try {
-      await this.running?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options, paths));
+      await this.running?.apply(pegasusPlanFrom(plan, allocations, this.exits, this.#options, paths), !this.#hasKernel);
       this.#fault = undefined;
     } catch (error) {
       this.#fault = fault("pegasus_failed", { cause: "plan_refused", error: messageOf(error) });
       this.#options.log.error({ reason: messageOf(error) }, "pegasus_apply_failed");
     }
+  }
+
+  /** Call it after each change of the kernel, even a failed one: former workers must not miss the later plans. */
+  noteKernelChanged(): void {
+    if (!this.#hasKernel) this.running?.retireFormerWorkers?.();
+    this.#hasKernel = true;
   }
 
   async report(): Promise<PegasusReport> {

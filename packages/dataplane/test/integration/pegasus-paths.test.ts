@@ -1,5 +1,6 @@
 import { createSocket } from "node:dgram";
 import { once } from "node:events";
+import { type AddressInfo, createServer } from "node:net";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { parseAddress } from "../../src/base/addresses/cidr.ts";
 import type { PegasusPeer, PegasusPlan, PegasusService } from "../../src/pegasus/contract.ts";
@@ -167,7 +168,7 @@ describe("two hosts that cannot dial each other", () => {
     const { entry, exit, known } = await startHidden([relay]);
     const flow = openFlow(await muxTo(entry, exit));
     const links = linksTo(entry, exit);
-    expect(links?.relayId).toBe(relay.peer.peerId);
+    expect([links?.relayId, links?.path]).toEqual([relay.peer.peerId, undefined]);
     const bytes = Buffer.alloc(3_000_000, "relayed");
     expect((await flow.ask(bytes)).equals(bytes)).toBe(true);
     const pathAtExit = () => exit.workers[0]?.servedCounts.map(({ peerId, relayId }) => [peerId, relayId]);
@@ -264,6 +265,32 @@ test("a host that cannot be dialled gets new flows after either data plane is re
   await expect.poll(() => linksTo(nextHub, branch)?.mux === mux).toBe(false);
   flows.push(openFlow(await muxTo(nextHub, branch)));
   for (const flow of flows) expect(String(await flow.ask(Buffer.from("hello")))).toBe("hello");
+});
+
+test("a retired worker does not dial a peer that has no flows there", async () => {
+  const delays = vi.spyOn(RetryQueue.prototype, "after");
+  let dials = 0;
+  const branch = createServer((socket) => {
+    dials += 1;
+    socket.destroy();
+  });
+  cleanUps.push(
+    () => delays.mockRestore(),
+    () => branch.close(),
+  );
+  await once(branch.listen(0, "127.0.0.1"), "listening");
+  const peer = {
+    peerId: "peer_branch",
+    addresses: ["127.0.0.1"],
+    port: (branch.address() as AddressInfo).port,
+    tlsFingerprint: "ab".repeat(32),
+  };
+  const hub = await startHost("hub");
+  hub.workers[0]?.retire();
+  hub.apply(planOf({ peers: [peer], services: [service("exit", peer)] }));
+  // Each turn of the dialer schedules the next.
+  await expect.poll(() => delays.mock.calls.length).toBeGreaterThanOrEqual(3);
+  expect(dials).toBe(0);
 });
 
 test("the tunnel's packets travel over the links if UDP does not pass", async () => {

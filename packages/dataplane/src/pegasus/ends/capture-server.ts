@@ -44,8 +44,13 @@ export class CaptureServers {
     for (const servers of this.#serversByPort.values()) for (const server of servers) server.acceptNow();
   }
 
-  /** Closes the ports of {@link listenOn} permanently. */
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
+  /** Closes the ports of {@link listenOn} permanently. The kernel would reset the connections that still wait there. */
   stop(): void {
+    this.acceptNow();
     this.#isStopped = true;
     this.#closeAllBut(new Set());
   }

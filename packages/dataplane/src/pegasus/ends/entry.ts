@@ -287,7 +287,9 @@ export class Entry {
     const links = this.#options.linksOf(peerId);
     this.#options.onClientWaits?.(peerId);
     if (links === undefined) {
-      take({ reason: `${peerId} is not in the plan or does not run Pegasus`, mayReturnSoon: false });
+      // The next data plane gets the client's repeated SYN.
+      const mayReturnSoon = this.#servers.isStopped;
+      take({ reason: `${peerId} is not in the plan or does not run Pegasus`, mayReturnSoon });
       return;
     }
     const answer = (mux: Mux | undefined): void => {

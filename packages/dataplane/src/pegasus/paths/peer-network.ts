@@ -291,6 +291,7 @@ export class PeerNetwork {
         uplink === undefined
           ? this.#served.isDialledBy(tlsFingerprint)
           : !this.#served.lacksLine(tlsFingerprint, uplink.addresses),
+      isDoneWith: ({ tlsFingerprint }) => this.#isRetired && !this.#served.hasFlowsOf(tlsFingerprint),
       stateOf: ({ tlsFingerprint }) => this.#served.stateOf(tlsFingerprint),
       isOptional: worker > 0,
       serve: (connection, used) =>

@@ -26,6 +26,8 @@ export interface ReverseDialerOptions {
    * link.
    */
   isDialledBy(peer: PegasusPeer): boolean;
+  /** Whether this worker is retired, and has no flows of the peer left. It would refuse a new session. */
+  isDoneWith?(peer: PegasusPeer): boolean;
   /** The state of the peer's sessions at this worker. Default: `incomplete`. */
   stateOf?(peer: PegasusPeer): ServedState;
   /** Whether the peer may have no use for this worker, because the peer has fewer workers. */
@@ -123,9 +125,9 @@ export class ReverseDialer {
 
   /** Returns whether a dial was needed. */
   #dial(): boolean {
-    const { network, uplink, isDialledBy, serve } = this.#options;
+    const { network, uplink, isDialledBy, isDoneWith, serve } = this.#options;
     const peer = this.#peer;
-    if (isDialledBy(peer)) {
+    if (isDialledBy(peer) || isDoneWith?.(peer) === true) {
       this.#retryIn(this.#backOff(TIMERS.reverseDialLongestMs));
       return false;
     }

@@ -118,6 +118,11 @@ export class ServedLinks {
     return [...this.#links].some((link) => link.fingerprint === fingerprint);
   }
 
+  /** Whether the peer has open flows here, even if their links are lost. */
+  hasFlowsOf(fingerprint: string): boolean {
+    return [...this.#sessionsByKey].some(([key, { mux }]) => key.startsWith(`${fingerprint} `) && mux.flowCount > 0);
+  }
+
   stateOf(fingerprint: string): ServedState {
     const links = [...this.#links].filter((link) => link.fingerprint === fingerprint && this.#sessionByLink.has(link));
     if (links.some(({ isRelayed }) => isRelayed)) return "relayed";

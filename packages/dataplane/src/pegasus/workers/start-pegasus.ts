@@ -67,7 +67,8 @@ export async function startPegasus(options: PegasusOptions): Promise<Pegasus> {
   return {
     tlsFingerprint: identity.tlsFingerprint,
     relayEngine: RELAY_ENGINE,
-    apply: (plan) => pool.apply(plan),
+    apply: (plan, sparesFormerWorkers) => pool.apply(plan, sparesFormerWorkers),
+    retireFormerWorkers: () => pool.retireFormerWorkers(),
     counters: async () => ({ ...(await pool.counters()), flowsAtMost: flows }),
     droppedValues: () => dropped.total,
     takeUse: () => pool.takeUse(),

@@ -97,11 +97,15 @@ export class WorkerPool {
   }
 
   /** Resolves when every running worker has applied the plan. Workers that start later start with it. */
-  async apply(plan: PegasusPlan): Promise<void> {
+  async apply(plan: PegasusPlan, sparesFormerWorkers = false): Promise<void> {
     this.#plan = plan;
     await Promise.all(this.#running().map((worker) => this.#applyTo(worker)));
-    this.#options.former.apply(this.#share());
+    if (!sparesFormerWorkers) this.retireFormerWorkers();
     this.#limits.setPlan(plan.services);
+  }
+
+  retireFormerWorkers(): void {
+    if (this.#plan !== NO_PLAN) this.#options.former.apply(this.#share());
   }
 
   takeUse(): LimitedUse[] {
