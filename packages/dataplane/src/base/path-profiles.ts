@@ -88,6 +88,7 @@ const idle: PathProfile = {
   ...active,
   links: { ...active.links, watchMs: 15_000, keepMappingMs: 45_000 },
   tunnel: { ...active.tunnel, probes: IDLE_PROBES, probesOverLinks: IDLE_PROBES },
+  dnsProbeEveryMs: 2 * MINUTE_MS,
 };
 
 const metered: PathProfile = {

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 import { fault, faultText, type MissingWireguard } from "@arctic/core/faults";
 import { LastFailure, messageOf } from "../base/linux/log.ts";
 import { HERE, releaseInnerNamespace } from "../base/linux/namespace.ts";
@@ -120,7 +121,11 @@ export class Dataplane {
     this.#bulkYield = new BulkYield(activity);
     this.observer = new Observer(options);
     this.modules = new KernelModules(options.runner);
-    this.resolver = new Resolver(options, () => void (this.#isIdle && this.#tick()));
+    this.resolver = new Resolver(
+      options,
+      () => void (this.#isIdle && this.#tick()),
+      () => activity.isSiteIdle,
+    );
     this.#leases = new LeasedAddresses({
       state,
       log,
@@ -291,6 +296,7 @@ export class Dataplane {
     this.#activity.follow(plan, this.#hasUplinks);
     // Pegasus listens before the kernel redirects flows to it. Until then the kernel refuses them.
     await this.#applyPegasus(plan);
+    const isNew = !isDeepStrictEqual(plan, this.#plan);
     this.#plan = plan;
     // Release leases first, because the interface still needs its address while the DHCP client releases it.
     await this.#leases.releaseAllBut(new Set(plan.services.filter(usesDhcp).map((service) => service.service_id)));
@@ -299,7 +305,9 @@ export class Dataplane {
     this.#tunnels.schedulePoll();
     const observation = await this.#observationOf(report);
     const active = observation.services.filter((service) => service.state === "active").length;
-    this.#options.log.info({ services: plan.services.length, peers: plan.peers.length, active }, "plan_applied");
+    // The agent repeats an unchanged plan every minute.
+    const level = isNew || startPegasus !== undefined ? "info" : "debug";
+    this.#options.log[level]({ services: plan.services.length, peers: plan.peers.length, active }, "plan_applied");
     return observation;
   }
 
@@ -311,7 +319,10 @@ export class Dataplane {
       if (hasChanged || startPegasus !== undefined) await this.#applyPegasus(plan);
     });
     this.#lastApply = applying;
-    const report = await applying.finally(() => this.#paths.noteChange());
+    const report = await applying.finally(() => {
+      this.#paths.noteChange();
+      this.pegasus.noteKernelChanged();
+    });
     this.#lastRepairFailure.clear();
     const { hostInfo, desired } = report;
     this.#desired = desired;

@@ -48,12 +48,19 @@ export class CanaryProbes {
   async run(probes: readonly Probe[], now: () => number): Promise<void> {
     const known = this.#stateByKey;
     this.#stateByKey = new Map();
+    const isDue = (probe: Probe, state: ProbeState): boolean => now() - state.endedAt >= pauseOf(state, probe);
+    // Regular probes with the same interval leave together, so that their path stays idle.
+    const dueIntervals = probes.flatMap((probe) => {
+      const state = known.get(keyOf(probe));
+      return state?.misses === 0 && isDue(probe, state) ? probe.everyMs : [];
+    });
     const pending = probes.map(async (probe) => {
       const key = keyOf(probe);
       const state = known.get(key) ?? { outcome: undefined, misses: 0, endedAt: Number.NEGATIVE_INFINITY };
       if (this.#stateByKey.has(key)) return;
       this.#stateByKey.set(key, state);
-      if (now() - state.endedAt < pauseOf(state, probe)) return;
+      const isJoining = state.misses === 0 && Number.isFinite(state.endedAt) && dueIntervals.includes(probe.everyMs);
+      if (!isJoining && !isDue(probe, state)) return;
       state.endedAt = Number.POSITIVE_INFINITY;
       const { status, addresses } = await this.#query(probe.server, { name: probe.canary });
       state.endedAt = now();

@@ -10,7 +10,7 @@ import { type Log, messageOf } from "../base/linux/log.ts";
 import type { Runner } from "../base/linux/runner.ts";
 import type { StateDir } from "../base/linux/state-dir.ts";
 import { readUdpListeners } from "../base/linux/udp-listeners.ts";
-import { profileOf } from "../base/path-profiles.ts";
+import { PATH_PROFILES, profileOf } from "../base/path-profiles.ts";
 import { RESOLVER_TIMING } from "../base/timing/resolver.ts";
 import { type HostFault, hostFaultOf } from "../plan/contract/inspection.ts";
 import type { Lookup, LookupRequest } from "../plan/contract/lookup.ts";
@@ -69,6 +69,7 @@ interface Wanted {
 export class Resolver {
   readonly #options: ResolverOptions;
   readonly #onPortChange: () => void;
+  readonly #isSiteIdle: () => boolean;
   readonly #probes = new CanaryProbes(query);
   #memory: Memory | undefined;
   #questions: readonly Question[] = [];
@@ -82,7 +83,8 @@ export class Resolver {
   #lastUpdate = Promise.resolve();
 
   /** @param onPortChange is called while the host's table is outdated, because a program has taken or left port 53. */
-  constructor(options: ResolverOptions, onPortChange: () => void) {
+  constructor(options: ResolverOptions, onPortChange: () => void, isSiteIdle = (): boolean => false) {
+    this.#isSiteIdle = isSiteIdle;
     this.#options = options;
     this.#onPortChange = onPortChange;
   }
@@ -215,7 +217,16 @@ export class Resolver {
       ...ofEndpoints,
       ...upstreamProbes(candidates, memory.canary, isMetered),
     ];
-    void this.#probes.run(group.fault === undefined ? probes : [], () => performance.now());
+    const paced = this.#isSiteIdle() ? probes.map((probe) => this.#atIdlePace(probe)) : probes;
+    void this.#probes.run(group.fault === undefined ? paced : [], () => performance.now());
+  }
+
+  /** A probe that has failed keeps its pace, so that its fault ends promptly. */
+  #atIdlePace(probe: Probe): Probe {
+    const outcome = this.#probes.outcomeOf(probe);
+    const isUsual =
+      probe.everyMs === PATH_PROFILES.active.dnsProbeEveryMs && (outcome === "answers" || outcome === "forwards");
+    return isUsual ? { ...probe, everyMs: PATH_PROFILES.idle.dnsProbeEveryMs } : probe;
   }
 
   /** Uses the listed servers that are not this resolver, or else the last list that worked. Silent servers come last. */

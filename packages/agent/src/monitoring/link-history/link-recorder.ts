@@ -9,7 +9,7 @@ import { Batcher, MAX_PAUSE_MS, type Reading, SAMPLE_EVERY_MS } from "./batcher.
 import { LinkReader, type LinkSource } from "./link-reader.ts";
 import type { LinkStore } from "./link-store.ts";
 import { readBuckets, readLinks, readSpans } from "./link-tables.ts";
-import type { Batch, LinkKey } from "./measurements.ts";
+import { type Batch, isUneventful, type LinkKey } from "./measurements.ts";
 import { type Period, periodOf, pointsOf, summaryOf } from "./summary.ts";
 
 export interface LinkQuery {
@@ -22,12 +22,17 @@ export interface LinkQuery {
   readonly withPoints?: boolean;
 }
 
+/** Each write costs the disk several pages, so the minutes of an idle site are written together. */
+const MOST_WAITING_BATCHES = 10;
+
 /** If the store fails, the measurements of that time are lost and leave a gap. `record` does not throw such errors. */
 export class LinkRecorder {
   readonly #store: LinkStore;
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #batcher = new Batcher();
+  readonly #waiting: Batch[] = [];
+  #latest: Batch | undefined;
   /** Why the latest write failed. */
   #failure: string | undefined;
   #cancelTimer: (() => void) | undefined;
@@ -44,10 +49,15 @@ export class LinkRecorder {
     this.#cancelTimer = this.#clock.every(SAMPLE_EVERY_MS, () => this.record(reader.read(this.#clock.elapsedMs())));
   }
 
-  /** Adds the current readings. They are written about once a minute. */
+  /** Adds the current readings. They are written about once a minute, or less often while nothing happens. */
   record(readings: readonly Reading[]): void {
     const now = { wallMs: Math.floor(this.#clock.now()), elapsedMs: this.#clock.elapsedMs() };
-    this.#write(this.#batcher.add(readings, now));
+    const batch = this.#batcher.add(readings, now);
+    if (batch === undefined) return;
+    const mayWait = isUneventful(batch, this.#latest) && this.#failure === undefined;
+    this.#latest = batch;
+    if (mayWait && this.#waiting.length + 1 < MOST_WAITING_BATCHES) this.#waiting.push(batch);
+    else this.#write(batch);
   }
 
   /** Returns the selected links that have data in the period. Throws if the file cannot be read. */
@@ -90,10 +100,12 @@ export class LinkRecorder {
     return sampledAt <= now && now - sampledAt <= MAX_PAUSE_MS ? sampledAt : now;
   }
 
+  /** Also writes the batches that wait. */
   #write(batch: Batch | undefined): void {
-    if (batch === undefined) return;
+    const batches = [...this.#waiting.splice(0), ...(batch === undefined ? [] : [batch])];
+    if (batches.length === 0) return;
     try {
-      this.#store.write(batch);
+      this.#store.write(...batches);
       if (this.#failure !== undefined) this.#log.info("link_history.resumed");
       this.#failure = undefined;
     } catch (error) {

@@ -43,26 +43,29 @@ export class LinkStore {
     this.#limits = limits;
   }
 
-  /** Stores the batch atomically. */
-  write(batch: Batch): void {
+  /** Stores the batches atomically. */
+  write(...batches: Batch[]): void {
     const { bavail, bsize } = statfsSync(dirname(this.#path));
     if (bavail * bsize < this.#limits.minFreeBytes) throw new Error("the disk is full");
-    const hour = floorTo(batch.start, HOUR_MS);
     this.#use((database) => {
+      let [prunedHour, latestTime] = [this.#prunedHour, this.#latestTime];
       database.exec("BEGIN IMMEDIATE");
       try {
-        if (hour !== this.#prunedHour) deleteExpired(database, batch.start);
-        if (batch.start < this.#latestTime) deleteOverlap(database, batch);
-        let hasData = true;
-        while (hasData && usedBytesOf(database) > this.#limits.maxBytes) hasData = deleteOldestHour(database);
-        insertBatch(database, batch);
+        for (const batch of batches) {
+          const hour = floorTo(batch.start, HOUR_MS);
+          if (hour !== prunedHour) deleteExpired(database, batch.start);
+          if (batch.start < latestTime) deleteOverlap(database, batch);
+          let hasData = true;
+          while (hasData && usedBytesOf(database) > this.#limits.maxBytes) hasData = deleteOldestHour(database);
+          insertBatch(database, batch);
+          [prunedHour, latestTime] = [hour, Math.max(latestTime, batch.end)];
+        }
         database.exec("COMMIT");
       } finally {
         if (database.isTransaction) database.exec("ROLLBACK");
       }
+      [this.#prunedHour, this.#latestTime] = [prunedHour, latestTime];
     });
-    this.#prunedHour = hour;
-    this.#latestTime = Math.max(this.#latestTime, batch.end);
   }
 
   /** Runs queries. Returns `undefined` if nothing was ever stored. */

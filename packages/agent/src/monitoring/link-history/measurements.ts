@@ -96,3 +96,17 @@ export function appendSpan(spans: Span[], span: Span): void {
   if (last?.end === span.start && last.isDown === span.isDown) spans[spans.length - 1] = { ...last, end: span.end };
   else spans.push(span);
 }
+
+/** A lone DNS query, such as the resolver's probe, stays below this. */
+const MOST_IDLE_BYTES = 2_000;
+
+/** True if the batch has the links of the previous batch, each without traffic and still in the same state. */
+export function isUneventful(batch: Batch, previous: Batch | undefined): boolean {
+  if (previous?.links.size !== batch.links.size) return false;
+  return [...batch.links].every(([key, { totals, spans }]) => {
+    const wasDown = previous.links.get(key)?.spans.at(-1)?.isDown;
+    return (
+      totals.bytesSent + totals.bytesReceived <= MOST_IDLE_BYTES && spans.every(({ isDown }) => isDown === wasDown)
+    );
+  });
+}

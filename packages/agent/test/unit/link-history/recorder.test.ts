@@ -282,3 +282,20 @@ describe("the link history", () => {
     expect(() => gateway.query()).toThrow(/schema version 99/);
   });
 });
+
+describe("an idle link", () => {
+  it("is written every ten minutes, but an outage within a minute", () => {
+    const gateway = createGateway();
+    gateway.record();
+    gateway.run(2 * MINUTE_MS);
+    const writtenBytes = () => statSync(`${gateway.path}-wal`).size;
+    const before = writtenBytes();
+    gateway.run(8 * MINUTE_MS);
+    expect(writtenBytes()).toBe(before);
+    gateway.run(4 * MINUTE_MS);
+    expect(writtenBytes()).toBeGreaterThan(before);
+    gateway.run(MINUTE_MS + 2 * TICK_MS, { isDown: true });
+    gateway.restart("killed");
+    expect(gateway.link()).toMatchObject({ up_seconds: 14 * 60, down_seconds: 60 });
+  });
+});

@@ -16,6 +16,8 @@ export const PATH_ACTIVITY_TIMING = {
   busyMs: 3_000,
   /** A path is idle after this long without users' traffic in either direction. */
   idleMs: 45_000,
+  /** A lone exchange follows a pause that is shorter than the interval of the resolver's probes, and spans two readings. */
+  loneExchange: { afterMs: 20_000, withinMs: 1_500 } as const,
   /** Added to the time between two readings, this matches the usual interval of gossip's pings. */
   silenceMs: 2_500,
 };

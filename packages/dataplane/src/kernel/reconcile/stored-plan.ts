@@ -11,6 +11,7 @@ export class StoredPlan {
   readonly #state: StateDir;
   readonly #log: Log;
   #isOnDisk = true;
+  #writtenText: string | undefined;
   /** Undefined if the file was damaged and the agent has not sent a plan since. */
   plan: NetworkPlan | undefined;
 
@@ -30,8 +31,12 @@ export class StoredPlan {
 
   async set(plan: NetworkPlan): Promise<void> {
     this.plan = plan;
+    // The agent repeats an unchanged plan every minute.
+    const text = JSON.stringify(plan);
+    if (this.#isOnDisk && text === this.#writtenText) return;
     try {
       await this.#state.write(PLAN_FILE, plan);
+      this.#writtenText = text;
       this.#isOnDisk = true;
     } catch (error) {
       const reason = `${messageOf(error)}: the plan applies, but a restart waits for the agent. Free some space in ${this.#state.path}`;

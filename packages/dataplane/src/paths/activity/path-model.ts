@@ -23,6 +23,11 @@ const INTERACTIVE = { events: 3, withinMs: 5_000 } as const;
 const WATCH_BYTES_PER_MS = { start: 2, end: 1 } as const;
 /** A check sends a keepalive on each link, a probe through the tunnel and a ping between the agents, from both ends. */
 const CHECK_BYTES = 3_000;
+/**
+ * A lone exchange of up to this size leaves a path idle. The resolver's probes pass through the tunnel like users' packets, and
+ * would otherwise keep the path active forever.
+ */
+const LONE_EXCHANGE_BYTES = 4_000;
 
 export class PathModel {
   readonly budget = new ProbeBudget();
@@ -42,6 +47,8 @@ export class PathModel {
 
   #state: PathState | undefined;
   #usedAt: number | undefined;
+  /** The traffic since the last long pause. */
+  #exchange = { bytes: 0, firstAt: Number.NEGATIVE_INFINITY, lastAt: Number.NEGATIVE_INFINITY };
 
   /** The state at the last call of {@link review}. */
   get state(): PathState {
@@ -105,10 +112,18 @@ export class PathModel {
     return true;
   }
 
+  /** Returns true while the traffic since the last long pause is a lone exchange. */
+  #extendExchange(bytes: number, now: number): boolean {
+    const { afterMs, withinMs } = PATH_ACTIVITY_TIMING.loneExchange;
+    const before = now - this.#exchange.lastAt >= afterMs ? { bytes: 0, firstAt: now } : this.#exchange;
+    this.#exchange = { bytes: before.bytes + bytes, firstAt: before.firstAt, lastAt: now };
+    return this.#exchange.bytes <= LONE_EXCHANGE_BYTES && now - before.firstAt <= withinMs;
+  }
+
   #note(earnings: Earnings, events: number, now: number): void {
     const { carrier, sent, received } = earnings;
     if (sent + received === 0) return;
-    this.#usedAt = now;
+    if (!this.#extendExchange(sent + received, now) || carrier === "links") this.#usedAt = now;
     this.budget.earn(earnings, this.isMetered, now);
     if (sent > 0) this.#sentAt[carrier] = now;
     const added = Array.from({ length: Math.min(events, INTERACTIVE.events) }, () => now);

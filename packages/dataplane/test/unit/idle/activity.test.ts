@@ -137,3 +137,19 @@ test.each([
     "idle",
   ]);
 });
+
+test.each([
+  ["the resolver's probes", "idle", (now: number) => (now % 30_000 === 0 ? 4 : 0)],
+  ["a ping each second", "active", (now: number) => (now % 1000 === 0 ? 1 : 0)],
+  ["a ping every ten seconds", "active", (now: number) => (now % 10_000 === 0 ? 1 : 0)],
+  ["a burst every 30 s", "active", (now: number) => (now % 30_000 === 0 ? 50 : 0)],
+])("a path with only %s is %s", (_, state, packetsAt) => {
+  const path = new PathModel();
+  let packets = 0;
+  for (let now = 0; now < 3 * MINUTE_MS; now += STEP_MS) {
+    packets += packetsAt(now);
+    path.noteTunnel({ packetsIn: packets, packetsOut: packets, bytesIn: 100 * packets, bytesOut: 100 * packets }, now);
+    path.review(now);
+  }
+  expect(path.state).toBe(state);
+});
