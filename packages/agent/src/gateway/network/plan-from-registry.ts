@@ -348,9 +348,15 @@ function dialledEnd(end: LinkEnd | undefined): HostPort[] {
   return end?.direction === "out" ? [end] : [];
 }
 
+/** A hub computes its plan every few seconds, and reads each record many times. Records never change. */
+const checkedBodies = new WeakMap<LiveRecord, PeerBody | undefined>();
+
 function peerBody(source: PlanSource, peer: PeerId): PeerBody | undefined {
-  const body: unknown = source.peerRecord(peer)?.body;
-  return isPeerBody(body) ? body : undefined;
+  const record = source.peerRecord(peer);
+  if (record === undefined) return undefined;
+  const body: unknown = record.body;
+  if (!checkedBodies.has(record)) checkedBodies.set(record, isPeerBody(body) ? body : undefined);
+  return checkedBodies.get(record);
 }
 
 function isMember(source: PlanSource, peer: PeerId): boolean {
