@@ -45,8 +45,7 @@ export async function playHistory(cluster: Cluster, seed: number): Promise<Playe
       kinds.push(kind);
       steps.advance();
       await play();
-      const reused = reusedToken();
-      if (reused !== undefined) throw new Violation("a gateway has lost a refresh token", `it sends ${reused} again`);
+      await checkHosts(cluster);
       // A merge ends the operators' credentials.
       if (kind === "merge" || ofPeople.next() >= ENROLMENT_SHARE) continue;
       const [laterKind, , playLater] = pickByWeight(ofPeople, enrolments.choices);
@@ -57,6 +56,16 @@ export async function playHistory(cluster: Cluster, seed: number): Promise<Playe
   } catch (error) {
     const violation = error instanceof Violation ? error : new Violation("an error", String((error as Error).stack));
     return { log: steps.log, kinds, violation };
+  }
+}
+
+/** Checks what no step may take from a host: its name and its tokens. */
+async function checkHosts({ running }: Cluster): Promise<void> {
+  const reused = reusedToken();
+  if (reused !== undefined) throw new Violation("a gateway has lost a refresh token", `it sends ${reused} again`);
+  for (const site of running) {
+    const { name } = await site.client.getPeer(site.peerId);
+    if (name !== site.name) throw new Violation("a host has lost its name", `${site.name} is called "${name}"`);
   }
 }
 
