@@ -1,9 +1,8 @@
 import * as nodeCrypto from "node:crypto";
-import { type Crypto, cryptoFromNode, type License, type PeerId } from "@arctic/core";
+import { type Crypto, cryptoFromNode } from "@arctic/core";
 import { testConfig } from "@arctic/testkit/agents/agents.ts";
-import { createClient } from "../../packages/agent/src/api/client/index.ts";
 import { type Clock, systemClock } from "../../packages/agent/src/base/host/clock.ts";
-import { createAgent } from "../../packages/agent/src/index.ts";
+import type * as AgentPackage from "../../packages/agent/src/index.ts";
 import { answerCommands } from "./commands.ts";
 
 /**
@@ -16,13 +15,14 @@ export interface StartAgents {
   readonly address: string;
   readonly folder: string;
   readonly rootsPath: string;
-  readonly license: License;
+  /** The built checkout whose agents run. */
+  readonly checkout: string;
 }
 
 export interface StartedBranch {
   readonly number: number;
-  readonly peerId: PeerId;
   readonly address: string;
+  readonly fingerprint: string;
 }
 
 /**
@@ -55,8 +55,9 @@ const clock: Clock = {
 
 async function start(
   number: number,
-  { address: host, folder, rootsPath, license }: StartAgents,
+  { address: host, folder, rootsPath, checkout }: StartAgents,
 ): Promise<StartedBranch> {
+  const { createAgent }: typeof AgentPackage = await import(`${checkout}/packages/agent/dist/index.js`);
   const config = testConfig(rootsPath, {
     apiHost: host,
     apiPort: 10_000 + number,
@@ -66,12 +67,7 @@ async function start(
   });
   const agent = createAgent(config, { crypto, clock, writeLog: () => {} });
   await agent.start();
-  const address = `${host}:${config.apiPort}`;
-  const trust = { type: "fingerprints", sha256: [agent.status().tlsFingerprint ?? ""] } as const;
-  const client = createClient({ endpoints: [`https://${address}`], trust, timeoutMs: 120_000 });
-  const made = await client.bootstrap({ license, name: `branch${number}`, addresses: [address], accept_anybody: true });
-  client.close();
-  return { number, peerId: made.peer_id, address };
+  return { number, address: `${host}:${config.apiPort}`, fingerprint: agent.status().tlsFingerprint ?? "" };
 }
 
 await answerCommands(async (command: StartAgents) => {

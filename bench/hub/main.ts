@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { processorSeconds, residentMb } from "../dataplane/load.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
@@ -7,8 +8,8 @@ import type { Outcome, Protocol } from "./branches.ts";
 import { type BranchProcess, openStar, type Star } from "./testbed.ts";
 
 /**
- * Measures a hub with live branches: idle, under traffic from all branches, after a restart, and when half of the
- * branches vanish and return.
+ * Measures a hub with live branches behind NAT: idle, under traffic from all branches, across restarts, and when half of
+ * the branches vanish and return.
  */
 
 const { values } = parseFlags({
@@ -16,14 +17,20 @@ const { values } = parseFlags({
     sites: { type: "string", default: "200" },
     /** The duration of each measurement. */
     seconds: { type: "string", default: "30" },
-    /** Another build of the hub's data plane. */
-    dataplane: { type: "string" },
+    /** Longer than the ten minutes after which a member closes a link that it does not need. */
+    "idle-seconds": { type: "string", default: "660" },
+    /** Another built checkout, whose programs run instead. */
+    checkout: { type: "string", default: fileURLToPath(new URL("../..", import.meta.url)) },
     json: { type: "boolean" },
   },
 });
 const sites = numberFlag("sites", values.sites, 2);
 const seconds = numberFlag("seconds", values.seconds, 1);
+const idleSeconds = numberFlag("idle-seconds", values["idle-seconds"], 1);
 const LIMIT_MB = 1024;
+/** A path counts as idle, and the hub has returned its memory, after this long without traffic. */
+const SETTLE_S = 60;
+const DAY_S = 86_400;
 
 interface Load {
   /** The share of a CPU that the hub used. */
@@ -86,15 +93,60 @@ async function withLoad<T>(star: Star, work: () => Promise<T>): Promise<[T, Load
   return [result, { cpuPercent, overflows }];
 }
 
+/** Also asks the hub once a minute which sites are down. The shop is asked last, because that costs it traffic. */
+async function idleRows(star: Star): Promise<Row[]> {
+  await sleep(SETTLE_S * 1000);
+  const down = new Set<string>();
+  const askForOutages = async (host: "hub" | "shop"): Promise<void> => {
+    const names = await star.sitesDownAt(host);
+    if (names.length > 0) say(`the ${host} reports as down: ${names.join(", ")}`);
+    for (const name of names) down.add(name);
+  };
+  const before = await star.shopCosts();
+  const [, { cpuPercent }] = await withLoad(star, async () => {
+    for (let left = idleSeconds; left > 0; left -= 60) {
+      await Promise.all([askForOutages("hub"), sleep(Math.min(60, left) * 1000)]);
+    }
+  });
+  const after = await star.shopCosts();
+  await askForOutages("shop");
+  const perDay = (cost: keyof typeof before): number => ((after[cost] - before[cost]) * DAY_S) / idleSeconds;
+  return [
+    limited("idle: live sites that were reported as down", "", down.size, 0),
+    shown("idle: the hub's CPU, with its agent", "% of a core", cpuPercent),
+    shown("idle: the hub's resident memory", "MB", residentMb(star.hubPids())),
+    shown("idle: the shop's CPU, with its agent", "% of a core", (100 * perDay("cpuSeconds")) / DAY_S),
+    limited("idle: the shop's traffic in a month", "MB", (30 * perDay("uplinkBytes")) / 1e6, 300),
+    limited("idle: the shop's writes in a day", "MB", perDay("writtenBytes") / 1e6, 10),
+    limited("idle: the shop's log lines in a day", "", perDay("logLines"), 50),
+  ];
+}
+
+/** Replaces the hub's data plane while all branches send requests, and the shop has a connection open. */
+async function upgradeRows(star: Star, processes: readonly BranchProcess[]): Promise<Row[]> {
+  const isOpen = await star.openTillConnection();
+  const [{ failed }] = await Promise.all([requests(processes), sleep(3000).then(star.restartDataplane)]);
+  const before = await star.futileDials();
+  await sleep(seconds * 1000);
+  const perMinute = (((await star.futileDials()) - before) * 60) / seconds;
+  return [
+    limited("the hub's data plane is replaced: open connections that end", "", isOpen() ? 0 : 1, 0),
+    shown(
+      "the same: TCP requests without an answer within 5 s",
+      "",
+      failed.filter(({ protocol }) => protocol === "TCP").length,
+    ),
+    shown("the same: afterwards, the hub's SYNs to branches in a minute", "", perMinute),
+  ];
+}
+
 async function measure(star: Star): Promise<Row[]> {
   const processes = await star.start();
   say("the branches have joined");
   if ((await reach(processes, 600_000)) === Number.POSITIVE_INFINITY)
     throw new Error("some branches did not reach the hub");
   say("all branches carry traffic");
-  await sleep(seconds * 1000);
-  const [, idle] = await withLoad(star, () => sleep(seconds * 1000));
-  const idleMb = residentMb(star.hubPids());
+  const idle = await idleRows(star);
   say("sending requests");
   const [staying, leaving] = [0, 1].map((half) => processes.filter((_, at) => at % 2 === half)) as [
     BranchProcess[],
@@ -106,12 +158,13 @@ async function measure(star: Star): Promise<Row[]> {
   const [during, outage] = await withLoad(star, () => requests(staying));
   await Promise.all(leaving.map((one) => one.setCut(false)));
   const returnS = await reach(leaving, 120_000);
+  say("the hub's data plane is replaced");
+  const upgrade = await upgradeRows(star, processes);
   say("the hub restarts");
   await star.killHub();
   const [restartS] = await Promise.all([reach(processes, 120_000), star.startHub()]);
   return [
-    shown("idle: CPU, with its agent", "% of a core", idle.cpuPercent),
-    shown("idle: resident memory", "MB", idleMb),
+    ...idle,
     shown("one TCP and one UDP request a second from each site: CPU", "% of a core", busy.cpuPercent),
     ...failureRows((protocol) => `the same: failed ${protocol} requests`, [...before.failed, ...others.failed], busy),
     ...failureRows(
@@ -122,9 +175,10 @@ async function measure(star: Star): Promise<Row[]> {
     row("the same: p99 of those requests", "ms", during.p99, "before the sites vanish", before.p99, { atMost: 2 }),
     shown("the same: CPU", "% of a core", outage.cpuPercent),
     limited("the sites return: time until all carry TCP and UDP again", "s", returnS, 5),
+    ...upgrade,
     limited("the hub restarts: time until all sites carry TCP and UDP again", "s", restartS, 15),
     limited("the hub's peak memory, as counted by its cgroup", "MB", star.peakMb(), LIMIT_MB),
   ];
 }
 
-report(await withTestbeds(async (open) => measure(await open(openStar(sites, LIMIT_MB, values.dataplane)))));
+report(await withTestbeds(async (open) => measure(await open(openStar(sites - 1, LIMIT_MB, values.checkout)))));

@@ -1,6 +1,13 @@
 /** The benchmark's addresses. The branches in one process share a public address, as behind carrier-grade NAT. */
 
-export const HUB = { address: "10.70.0.2", lan: "10.71.0.0/24", server: "10.71.0.2", echoPort: 9700 } as const;
+export const HUB = {
+  address: "10.70.0.2",
+  lan: "10.71.0.0/24",
+  server: "10.71.0.2",
+  echoPort: 9700,
+  domain: "corp.example",
+} as const;
+export const SHOP = { address: "192.168.7.2", lan: "10.72.0.0/24", till: "10.72.0.2" } as const;
 /** An agent accepts 32 unauthenticated connections from one address. */
 export const BRANCHES_PER_PROCESS = 25;
 

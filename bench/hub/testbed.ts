@@ -1,24 +1,24 @@
 import { mkdtempSync, openSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { License, PeerId } from "@arctic/core";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
-import { startCluster } from "@arctic/testkit/cluster/cluster.ts";
+import { AGENT_PORT, builtFileIn, type Cluster, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
-import { ApiError, type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
 import { enterNamespace, openOwnNamespace } from "../../packages/dataplane/src/base/linux/namespace.ts";
-import { MAIN, programEnvironment } from "../agent/program.ts";
+import { programEnvironment } from "../agent/program.ts";
 import { namespaceNamed, pidsOf } from "../dataplane/load.ts";
 import { makeMemoryGroup } from "../dataplane/memory-group.ts";
-import { BUILT, NODE } from "../dataplane/testbeds.ts";
+import { NODE } from "../dataplane/testbeds.ts";
 import type { StartAgents, StartedBranch } from "./branch-agents.ts";
 import type { Command } from "./branches.ts";
 import { type Ask, commandsTo } from "./commands.ts";
-import { addressOfProcess, BRANCHES_PER_PROCESS, HUB, lanOf } from "./site-plan.ts";
+import { bootstrap, type Host, joinAll, type Member } from "./joins.ts";
+import { costsOfShop, openTillConnection } from "./shop.ts";
+import { addressOfProcess, BRANCHES_PER_PROCESS, HUB, lanOf, SHOP } from "./site-plan.ts";
 
 /**
- * A real hub with its agent in a control group, a server in its LAN, and processes that run the branches. A router
- * connects them.
+ * A real hub with its agent in a control group, a server in its LAN, one whole gateway in a shop, and processes that run
+ * the other branches. A router connects them, and lets nobody dial a branch.
  */
 
 export interface BranchProcess {
@@ -30,15 +30,18 @@ export interface BranchProcess {
 
 export type Star = Awaited<ReturnType<typeof openStar>>;
 
-const ADDS_AT_ONCE = 8;
+const ISP_RESOLVER = "10.70.0.1";
 const script = (name: string): string => fileURLToPath(new URL(`./${name}.ts`, import.meta.url));
 
-/** @param dataplane the built program of the hub. */
-export async function openStar(count: number, limitMb: number, dataplane = BUILT) {
+/**
+ * @param count the number of branches beside the shop.
+ * @param checkout the built checkout whose programs run.
+ */
+export async function openStar(count: number, limitMb: number, checkout: string) {
   // An even number of processes, so that half of the branches can vanish.
   const processes = 2 * Math.ceil(count / BRANCHES_PER_PROCESS / 2);
   const sites = Array.from({ length: processes }, (_, at) => `sites${at}`);
-  const world = await makeHosts(["router", "hub", "server", ...sites]);
+  const world = await makeHosts(["router", "hub", "server", "shop", "till", ...sites]);
   const group = makeMemoryGroup(world.name("hub"), limitMb);
   const authority = createAuthority("bench-root", { isLimited: true });
   const { rootsPath } = authority;
@@ -47,22 +50,45 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
   const outside = openOwnNamespace();
   const hubPids = () => pidsOf(namespaceNamed(world.name("hub")), /./);
 
-  const startHub = async (): Promise<string> => {
-    // A real hub does not share its CPUs with its branches, so give the hub the highest priority.
-    const wrapper = ["sh", "-c", `echo $$ > ${group.processesFile}; exec nice -n -15 "$@"`, "sh"];
-    const settings = { ...programEnvironment(), ARCTIC_LICENSE_ROOTS: rootsPath };
-    const hub = {
-      "arctic-dataplane": { wrapper, file: dataplane, flags: ["--workers", "1"] },
-      "arctic-agent": { wrapper, file: MAIN, settings },
+  const settings = { ...programEnvironment(), ARCTIC_LICENSE_ROOTS: rootsPath };
+  const ofDataplane = { flags: ["--workers", "1"], settings: { ARCTIC_DNS_UPSTREAMS: ISP_RESOLVER } };
+  const startGateway = (host: "hub" | "shop", prepare: string): Promise<Cluster<string>> => {
+    // A real gateway does not share its CPUs with other sites, so give it the highest priority.
+    const wrapper = ["sh", "-c", `${prepare}; exec nice -n -15 "$@"`, "sh"];
+    const programs = {
+      "arctic-dataplane": { wrapper, file: builtFileIn(checkout, "arctic-dataplane"), ...ofDataplane },
+      "arctic-agent": { wrapper, file: builtFileIn(checkout, "arctic-agent"), settings },
     };
-    const agent = (await startCluster({ world, gateways: { hub } })).process("hub", "arctic-agent");
-    return JSON.parse(await agent.waitFor(/^.*"agent\.listening".*}$/m)).tls_fingerprint;
+    return startCluster<string>({ world, gateways: { [host]: programs } });
+  };
+  let hub: Cluster<string>;
+  let shop: Cluster<string>;
+  let hubMember: Member;
+  let shopClient: Member["client"];
+  const startHub = async (): Promise<void> => {
+    hub = await startGateway("hub", `echo $$ > ${group.processesFile}`);
   };
 
   return {
     hubPids,
     startHub,
     peakMb: group.peakMb,
+    shopCosts: () => costsOfShop(world, shop),
+    openTillConnection: () => openTillConnection(world),
+    /** The names of the sites that a gateway reports as down. */
+    async sitesDownAt(host: "hub" | "shop"): Promise<string[]> {
+      const peers = await (host === "hub" ? hubMember.client : shopClient).allPeers();
+      return peers.flatMap(({ name, is_down }) => (is_down === true ? name : []));
+    },
+    /** Counts the SYNs that the hub has sent to branches so far. */
+    async futileDials(): Promise<number> {
+      return Number(/packets (\d+)/.exec(await world.inside("router", "nft", "list counter ip isp futile"))?.[1]);
+    },
+    /** Replaces the hub's data plane, as an upgrade does. */
+    async restartDataplane(): Promise<void> {
+      await hub.process("hub", "arctic-dataplane").end("SIGTERM", 30_000);
+      await hub.start("hub", "arctic-dataplane");
+    },
     /** Counts the datagrams that the host's kernel has dropped so far because a socket's receive buffer was full. */
     async udpOverflowsAt(host: "hub" | "server"): Promise<number> {
       const counters = await world.inside(
@@ -82,16 +108,24 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
       await wire(world, sites);
       // A real server has its own CPUs, so it must not wait for the branches.
       await world.start("server", "nice", "-n", "-15", ...NODE, script("echo")).waitFor(/listening/);
-      const license = authority.issue({ max_nodes: count + 1 });
-      const { client, hubId } = await bootstrapHub(await startHub(), license);
+      for (const host of ["server", "router"])
+        world.start(host, "dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--local=/#/");
+      const license = authority.issue({ max_nodes: count + 2 });
+      await startHub();
+      hubMember = await bootstrap(await hostIn(hub, "hub", HUB), license);
+      shop = await startGateway("shop", "true");
       const all = sites.map((site, at) => branchProcess(world, site, at, folder));
       const started = all.map(async (one, at) => {
         const numbers = Array.from({ length: count }, (_, number) => number).filter((n) => n % processes === at);
         await one.ask({ type: "start", numbers, folder });
-        return one.askAgents<StartedBranch[]>({ numbers, address: addressOfProcess(at), folder, rootsPath, license });
+        return one.askAgents<StartedBranch[]>({ numbers, address: addressOfProcess(at), folder, rootsPath, checkout });
       });
-      await join(client, hubId, (await Promise.all(started)).flat());
-      client.close();
+      const branches = (await Promise.all(started))
+        .flat()
+        .map(({ number, ...agent }) => ({ ...agent, name: `branch${number}`, lan: `${lanOf(number)}.0/24` }));
+      const shopHost = await hostIn(shop, "shop", SHOP);
+      await joinAll(hubMember, [...branches, shopHost], license);
+      shopClient = hubMember.clientOf(shopHost);
       return all;
     },
     /** Simulates a power cut: no process shuts down cleanly, and the data plane's namespace is lost. */
@@ -102,6 +136,7 @@ export async function openStar(count: number, limitMb: number, dataplane = BUILT
       }
     },
     async destroy(): Promise<void> {
+      for (const client of [hubMember?.client, shopClient]) client?.close();
       // The world terminates every process in its namespaces.
       enterNamespace(outside);
       await world.destroy();
@@ -133,49 +168,45 @@ async function wire(world: World<string>, sites: readonly string[]): Promise<voi
   await world.inside("router", "sysctl", "-qw", "net.ipv4.ip_forward=1");
   await cable("router", "hub", "wan0", HUB.address);
   await cable("hub", "server", "eth0", HUB.server);
-  for (const [at, site] of sites.entries()) await cable("router", site, "wan0", addressOfProcess(at));
+  await cable("router", "shop", "wan0", SHOP.address);
+  await cable("shop", "till", "eth0", SHOP.till);
+  const router = `
+    table ip isp {
+      counter futile {}
+      chain forward {
+        type filter hook forward priority 0
+        ip saddr ${HUB.address} tcp flags syn / syn,ack counter name futile
+        oifname != hub ct state new drop
+      }
+      chain nat {
+        type nat hook postrouting priority 100
+        ip saddr ${SHOP.address} masquerade
+      }
+      chain input {
+        type filter hook input priority 0
+        udp dport 53 accept
+        iifname != lo ct state new drop
+      }
+    }`;
+  await world.inside("router", "nft", router);
+  for (const [at, site] of sites.entries()) {
+    const address = addressOfProcess(at);
+    await cable("router", site, "wan0", address);
+    // The branches in one process must not reach each other either.
+    const chain = `type filter hook input priority 0; ip saddr ${address} ip daddr ${address} drop;`;
+    await world.inside(site, "nft", `add table ip nat; add chain ip nat input { ${chain} }`);
+  }
   enterNamespace(openSync(`/run/netns/${world.name("router")}`, "r"));
 }
 
-async function bootstrapHub(fingerprint: string, license: License): Promise<{ client: Client; hubId: PeerId }> {
-  const address = `${HUB.address}:8080`;
-  const trust = { type: "fingerprints", sha256: [fingerprint] } as const;
-  const options = { endpoints: [`https://${address}`], trust, timeoutMs: 120_000 };
-  const stranger = createClient(options);
-  const made = await stranger.bootstrap({ license, name: "hub", addresses: [address] });
-  stranger.close();
-  const auth = { type: "credentials", clientId: made.client_id, clientSecret: made.client_secret } as const;
-  return { client: createClient({ ...options, auth }), hubId: made.peer_id };
-}
-
-async function join(client: Client, hubId: PeerId, branches: readonly StartedBranch[]): Promise<void> {
-  const forEach = (step: (branch: StartedBranch) => Promise<unknown>) => {
-    const waiting = [...branches];
-    const lane = async () => {
-      for (let next = waiting.pop(); next !== undefined; next = waiting.pop()) await withRetries(next, step);
-    };
-    return Promise.all(Array.from({ length: ADDS_AT_ONCE }, lane));
+async function hostIn(cluster: Cluster<string>, name: string, site: { address: string; lan: string }): Promise<Host> {
+  const line = await cluster.process(name, "arctic-agent").waitFor(/^.*"agent\.listening".*}$/m);
+  return {
+    name,
+    address: `${site.address}:${AGENT_PORT}`,
+    lan: site.lan,
+    fingerprint: JSON.parse(line).tls_fingerprint,
   };
-  await forEach(({ address }) => client.addPeer({ address }));
-  await client.putNetwork("hub", { cidr: HUB.lan, peer_ids: [hubId] });
-  await forEach(({ number, peerId }) =>
-    client.putNetwork(`branch${number}`, { cidr: `${lanOf(number)}.0/24`, peer_ids: [peerId], groups: ["branches"] }),
-  );
-  await client.putRule("in", { from: ["branches"], to: ["hub"] });
-  await client.putRule("out", { from: ["hub"], to: ["branches"], ports: ["tcp/22"] });
-}
-
-/** A branch may answer late, because it shares its process with other branches. */
-async function withRetries(branch: StartedBranch, step: (branch: StartedBranch) => Promise<unknown>): Promise<void> {
-  for (let left = 20; ; left -= 1) {
-    try {
-      return void (await step(branch));
-    } catch (error) {
-      if (error instanceof ApiError && error.code === "ALREADY_EXISTS") return;
-      if (left === 0) throw error;
-      await sleep(500);
-    }
-  }
 }
 
 function branchProcess(world: World<string>, site: string, at: number, folder: string): BranchProcess {
