@@ -32,6 +32,7 @@ import { oneLine } from "../view/table.ts";
 const POLL_MS = 500;
 /** A member at a metered site asks every two minutes. */
 const WAIT_LIMIT_MS = 150_000;
+const SAME_HASHES_LIMIT_MS = 15_000;
 
 export interface Succession {
   /** The name or id of the lost member. */
@@ -172,11 +173,24 @@ export async function awaitRecords(client: Client): Promise<Client> {
     if (linked === undefined) continue;
     const member = client.viaPeer(linked.id);
     const [here, there] = await Promise.all([client, member].map(versionsAt));
-    if (isDeepStrictEqual(here, there)) return member;
+    if (!isDeepStrictEqual(here, there)) continue;
+    await awaitSameHashes(client, member);
+    return member;
   }
   throw new Failure(EXIT.partial, "CONNECTION", "this host has joined, but has not received the cluster's records.", {
     next: "Run the same command again.",
   });
+}
+
+/**
+ * The enrolled devices are not part of the configuration, and may arrive after it. This wait ends in any case, because the
+ * records of a large cluster never stop changing.
+ */
+async function awaitSameHashes(...clients: readonly [Client, Client]): Promise<void> {
+  for (const endsAt = performance.now() + SAME_HASHES_LIMIT_MS; performance.now() < endsAt; await sleep(POLL_MS)) {
+    const [here, there] = await Promise.all(clients.map(async (client) => (await client.getStatus()).hashes));
+    if (isDeepStrictEqual(here, there)) return;
+  }
 }
 
 async function versionsAt(client: Client): Promise<string[]> {
