@@ -2,16 +2,24 @@ import * as LIMITS from "../../base/limits.ts";
 import { rejectionOf } from "../../base/rejection.ts";
 import { type Neighbours, neighboursOf, nextDrawAt } from "../../gossip/overlay.ts";
 import type { PeerId } from "../../identity/id.ts";
-import type { ReachabilityReports } from "../failure-detection/reachability-reports.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import type { FailedStrangers } from "./failed-strangers.ts";
 import type { LinkLifecycle } from "./link-lifecycle.ts";
 import type { RelayedCalls } from "./relayed-calls.ts";
 
+/** What the members' reports say about leaves and hubs. */
+interface Roles {
+  isLeaf(peer: PeerId): boolean;
+  isHub(peer: PeerId): boolean;
+  knownHubs(): PeerId[];
+  /** Announces whether this peer is a leaf. */
+  setLeaf(isLeaf: boolean): void;
+}
+
 interface Parts {
   readonly calls: RelayedCalls | undefined;
-  readonly reports: ReachabilityReports;
+  readonly reports: Roles;
   readonly failedStrangers: FailedStrangers;
   onChange(): void;
 }
