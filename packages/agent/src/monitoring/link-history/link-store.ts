@@ -48,7 +48,8 @@ export class LinkStore {
     const { bavail, bsize } = statfsSync(dirname(this.#path));
     if (bavail * bsize < this.#limits.minFreeBytes) throw new Error("the disk is full");
     this.#use((database) => {
-      let [prunedHour, latestTime] = [this.#prunedHour, this.#latestTime];
+      let prunedHour = this.#prunedHour;
+      let latestTime = this.#latestTime;
       database.exec("BEGIN IMMEDIATE");
       try {
         for (const batch of batches) {
@@ -58,13 +59,15 @@ export class LinkStore {
           let hasData = true;
           while (hasData && usedBytesOf(database) > this.#limits.maxBytes) hasData = deleteOldestHour(database);
           insertBatch(database, batch);
-          [prunedHour, latestTime] = [hour, Math.max(latestTime, batch.end)];
+          prunedHour = hour;
+          latestTime = Math.max(latestTime, batch.end);
         }
         database.exec("COMMIT");
       } finally {
         if (database.isTransaction) database.exec("ROLLBACK");
       }
-      [this.#prunedHour, this.#latestTime] = [prunedHour, latestTime];
+      this.#prunedHour = prunedHour;
+      this.#latestTime = latestTime;
     });
   }
 

@@ -204,7 +204,8 @@ export class ReachabilityReports {
     if (!proof.ok) return proof.rejection;
     // Ignore an unknown body without blaming the sender: a newer version may understand it.
     if (isTombstone(record) || !hasShape(connectivityShape, record.body)) return undefined;
-    const [wasLeaf, wasHub] = [this.isLeaf(owner), this.isHub(owner)];
+    const wasLeaf = this.isLeaf(owner);
+    const wasHub = this.isHub(owner);
     const isNew = this.#apply(owner, { version: record.version, receivedAt: now.monotonic, body: record.body });
     if (isNew) this.#relay.add(owner, { text: JSON.stringify(record), from });
     if (links.to(owner) === undefined) return undefined;

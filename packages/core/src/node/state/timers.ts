@@ -70,7 +70,8 @@ export class Timers {
   }
 
   #countLaterThan(at: Millis): number {
-    let [low, high] = [0, this.#sorted.length];
+    let low = 0;
+    let high = this.#sorted.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((this.#sorted[middle] as Timer).at > at) low = middle + 1;

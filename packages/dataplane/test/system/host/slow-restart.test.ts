@@ -11,7 +11,8 @@ describeUnlessMissing(await missingForWorld(), "a data plane that starts slowly 
     onTestFinished(() => pair.destroy());
     const { folder } = pair.world;
     // The tunnel starts after the new workers, and before their rules.
-    const [waiting, open] = [join(folder, "waiting"), join(folder, "open")];
+    const waiting = join(folder, "waiting");
+    const open = join(folder, "open");
     const gate = `[ "$1" != -f ] || { touch ${waiting}; until [ -e ${open} ]; do sleep 0.1; done; }`;
     writeFileSync(join(folder, "wireguard-go"), `#!/bin/sh\n${gate}\nPATH=\${PATH#*:} exec wireguard-go "$@"\n`, {
       mode: 0o755,
