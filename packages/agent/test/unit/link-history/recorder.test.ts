@@ -63,6 +63,27 @@ function createGateway() {
   };
 }
 
+interface Tick {
+  start: number;
+  isDown: boolean;
+  rttMs: number;
+  bytes: number;
+  isMinuteOver: boolean;
+}
+
+/** Returns the ticks that the store has after a kill. It may lack the last minute, and quiet minutes before that. */
+function survivorsOf(ticks: Tick[], stored: { up_seconds: number; down_seconds: number } | undefined) {
+  const count = stored === undefined ? 0 : (stored.up_seconds + stored.down_seconds) / 5;
+  const survivors = ticks.slice(0, count);
+  const lost = ticks.slice(count).filter(({ isMinuteOver }) => isMinuteOver);
+  expect(lost.length * TICK_MS).toBeLessThan(10 * MINUTE_MS);
+  for (const tick of lost) {
+    expect(tick.isDown).toBe(survivors.at(-1)?.isDown);
+    expect(tick.bytes).toBeLessThan(1_000);
+  }
+  return survivors;
+}
+
 describe("the link history", () => {
   it("agrees with a list of all readings, whatever interrupts the recording", () => {
     const phase = fc.record({
@@ -70,17 +91,18 @@ describe("the link history", () => {
       isDown: fc.boolean(),
       ticks: fc.integer({ min: 1, max: 30 }),
       rttMs: fc.integer({ min: 1, max: 900 }),
-      bytes: fc.integer({ min: 1, max: 1_000_000 }),
+      bytes: fc.oneof(fc.integer({ min: 1, max: 50 }), fc.integer({ min: 1, max: 1_000_000 })),
     });
     const property = fc.property(fc.array(phase, { minLength: 1, maxLength: 10 }), (phases) => {
       const gateway = createGateway();
-      let ticks: { start: number; isDown: boolean; rttMs: number; bytes: number; isWritten: boolean }[] = [];
+      let ticks: Tick[] = [];
       // Each reset lowers the counter, which never climbs back to its earlier value.
       let counter = 1e15;
       let isAfterBreak = true;
       for (const [index, { before, isDown, rttMs, bytes, ticks: count }] of phases.entries()) {
         if (before === "stopped" || before === "killed") gateway.restart(before);
-        if (before === "killed") ticks = ticks.filter(({ isWritten }) => isWritten);
+        if (before === "killed") ticks = survivorsOf(ticks, gateway.link());
+        if (before === "stopped") for (const earlier of ticks) earlier.isMinuteOver = true;
         if (before === "stalled") gateway.clock.pass(45_000);
         if (before === "clock_set") gateway.clock.set(10 * MINUTE_MS);
         if (before === "counters_reset") counter = 1e14 - index * 1e12;
@@ -89,12 +111,12 @@ describe("the link history", () => {
           const start = gateway.clock.now();
           const last = ticks.at(-1)?.start ?? start;
           if (isAfterBreak || Math.floor(start / MINUTE_MS) !== Math.floor(last / MINUTE_MS))
-            for (const earlier of ticks) earlier.isWritten = true;
+            for (const earlier of ticks) earlier.isMinuteOver = true;
           gateway.clock.pass(TICK_MS);
           counter += bytes;
           gateway.record({ isDown, rttMs, bytes: new Map([["service", [counter, 2 * counter]]]) });
           const counted = tick === 0 && before === "counters_reset" ? 0 : bytes;
-          if (!isAfterBreak) ticks.push({ start, isDown, rttMs, bytes: counted, isWritten: false });
+          if (!isAfterBreak) ticks.push({ start, isDown, rttMs, bytes: counted, isMinuteOver: false });
           isAfterBreak = false;
         }
       }
