@@ -103,18 +103,21 @@ async function idleRows(star: Star): Promise<Row[]> {
     for (const name of names) down.add(name);
   };
   const before = await star.shopCosts();
+  const dialsBefore = await star.futileDials();
   const [, { cpuPercent }] = await withLoad(star, async () => {
     for (let left = idleSeconds; left > 0; left -= 60) {
       await Promise.all([askForOutages("hub"), sleep(Math.min(60, left) * 1000)]);
     }
   });
   const after = await star.shopCosts();
+  const dials = (await star.futileDials()) - dialsBefore;
   await askForOutages("shop");
   const perDay = (cost: keyof typeof before): number => ((after[cost] - before[cost]) * DAY_S) / idleSeconds;
   return [
     limited("idle: live sites that were reported as down", "", down.size, 0),
     shown("idle: the hub's CPU, with its agent", "% of a core", cpuPercent),
     shown("idle: the hub's resident memory", "MB", residentMb(star.hubPids())),
+    shown("idle: the hub's SYNs to branches in a minute", "", (dials * 60) / idleSeconds),
     shown("idle: the shop's CPU, with its agent", "% of a core", (100 * perDay("cpuSeconds")) / DAY_S),
     limited("idle: the shop's traffic in a month", "MB", (30 * perDay("uplinkBytes")) / 1e6, 300),
     limited("idle: the shop's writes in a day", "MB", perDay("writtenBytes") / 1e6, 10),
@@ -128,7 +131,7 @@ async function upgradeRows(star: Star, processes: readonly BranchProcess[]): Pro
   const [{ failed }] = await Promise.all([requests(processes), sleep(3000).then(star.restartDataplane)]);
   const before = await star.futileDials();
   await sleep(seconds * 1000);
-  const perMinute = (((await star.futileDials()) - before) * 60) / seconds;
+  const dials = (await star.futileDials()) - before;
   return [
     limited("the hub's data plane is replaced: open connections that end", "", isOpen() ? 0 : 1, 0),
     shown(
@@ -136,7 +139,7 @@ async function upgradeRows(star: Star, processes: readonly BranchProcess[]): Pro
       "",
       failed.filter(({ protocol }) => protocol === "TCP").length,
     ),
-    shown("the same: afterwards, the hub's SYNs to branches in a minute", "", perMinute),
+    shown(`the same: the hub's SYNs to branches in the next ${seconds} s`, "", dials),
   ];
 }
 

@@ -8,6 +8,8 @@ export const linkTrafficSchema = z.object({
   received: z.number().min(0),
   /** Whether a flow without bulk data was among the senders. */
   isInteractive: z.boolean(),
+  /** Whether all of the data was the tunnel's packets, which the links carry if UDP is blocked. */
+  isTunnelOnly: z.boolean().optional(),
 });
 export type LinkTraffic = z.infer<typeof linkTrafficSchema>;
 

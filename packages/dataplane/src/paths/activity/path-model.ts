@@ -76,10 +76,13 @@ export class PathModel {
     const sent = growth("bytesOut") + growth("packetsOut") * HEADER_BYTES.tunnel;
     const received = growth("bytesIn") + growth("packetsIn") * HEADER_BYTES.tunnel;
     this.tunnelBytesSent += sent;
+    if (sent + received > 0 && !this.#extendExchange(sent + received, now)) this.#usedAt = now;
     this.#note({ carrier: "tunnel", sent, received }, growth("packetsOut"), now);
   }
 
-  noteProxied({ sent, received, isInteractive }: Omit<LinkTraffic, "fingerprint">, now: number): void {
+  noteProxied({ sent, received, isInteractive, isTunnelOnly }: Omit<LinkTraffic, "fingerprint">, now: number): void {
+    // The tunnel's packets include its keepalives and probes. Its interface counts the users' packets among them.
+    if (sent + received > 0 && isTunnelOnly !== true) this.#usedAt = now;
     const onWire = (bytes: number): number => (bytes === 0 ? 0 : bytes + HEADER_BYTES.links);
     this.#note({ carrier: "links", sent: onWire(sent), received: onWire(received) }, isInteractive ? 1 : 0, now);
   }
@@ -123,7 +126,6 @@ export class PathModel {
   #note(earnings: Earnings, events: number, now: number): void {
     const { carrier, sent, received } = earnings;
     if (sent + received === 0) return;
-    if (!this.#extendExchange(sent + received, now) || carrier === "links") this.#usedAt = now;
     this.budget.earn(earnings, this.isMetered, now);
     if (sent > 0) this.#sentAt[carrier] = now;
     const added = Array.from({ length: Math.min(events, INTERACTIVE.events) }, () => now);

@@ -32,8 +32,8 @@ export interface PeerLink extends ByteSink {
   carrySmallFlows?(): void;
   /** Counts the data of flows, without control frames. */
   readonly traffic?: {
-    addSent(bytes: number, isInteractive: boolean): void;
-    addReceived(bytes: number): void;
+    addSent(bytes: number, isInteractive: boolean, isTunnelOnly: boolean): void;
+    addReceived(bytes: number, isTunnelOnly: boolean): void;
   };
   write(bytes: Buffer, written?: () => void): void;
   /** Ends this side's direction after the written bytes. */
@@ -136,12 +136,12 @@ export class Lane implements MuxChannel {
     this.channel.write(pieces, bytes);
   }
 
-  noteData(bytes: number, isInteractive: boolean): void {
-    (this.carrier ?? this).link?.traffic?.addSent(bytes, isInteractive);
+  noteData(bytes: number, isInteractive: boolean, isTunnelOnly: boolean): void {
+    (this.carrier ?? this).link?.traffic?.addSent(bytes, isInteractive, isTunnelOnly);
   }
 
-  noteReceivedData(bytes: number): void {
-    (this.carrier ?? this).link?.traffic?.addReceived(bytes);
+  noteReceivedData(bytes: number, isTunnelOnly: boolean): void {
+    (this.carrier ?? this).link?.traffic?.addReceived(bytes, isTunnelOnly);
   }
 
   /** Writes padding if the channel is idle, and its new link has not carried enough yet. */

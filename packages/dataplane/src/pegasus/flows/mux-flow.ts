@@ -103,6 +103,10 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
     return this.#isReset;
   }
 
+  get carriesTunnel(): boolean {
+    return "type" in this.request && this.request.type === "packets";
+  }
+
   /** The memory that the received bytes hold. */
   get bufferedBytes(): number {
     return this.receiveWindow.buffered + this.#handlerOverheadBytes + this.#outOfOrderOverheadBytes;

@@ -168,6 +168,10 @@ export class Mux {
     return flow;
   }
 
+  carriesTunnel(flowId: number): boolean {
+    return this.#flowsById.get(flowId)?.carriesTunnel === true;
+  }
+
   /** Asks the other side to open further flows in a new session. Flows of this session continue. */
   goAway(): void {
     this.#scheduler.sendControl(encodeGoaway());

@@ -30,7 +30,7 @@ export interface MuxChannel {
   /** Copies the pieces and sends them in order. `bytes` is their total length. */
   write(pieces: readonly Buffer[], bytes: number): void;
   /** Called after a write with data of flows. `isInteractive`: one of the flows is interactive. */
-  noteData?(bytes: number, isInteractive: boolean): void;
+  noteData?(bytes: number, isInteractive: boolean, isTunnelOnly: boolean): void;
 }
 
 export interface SchedulerOptions {
@@ -273,13 +273,15 @@ export class Scheduler {
     channel.write(pieces, bytes);
     for (const giveBack of borrowed) giveBack();
     let isInteractive = false;
+    let isTunnelOnly = true;
     for (const flow of served) {
       // The first bytes of a file are not bulk data yet. If they counted, a series of files would yield to itself.
       isInteractive ||= flow.isInteractive && flow.waitsIn === undefined && channel.role !== "bulk";
+      isTunnelOnly &&= flow.carriesTunnel;
       flow.notifyWritable();
       if (flow.waitsIn !== undefined && flow.waitsIn !== flows) this.wake(flow);
     }
-    if (bytes > controlBytes) channel.noteData?.(bytes - controlBytes, isInteractive);
+    if (bytes > controlBytes) channel.noteData?.(bytes - controlBytes, isInteractive, isTunnelOnly);
     this.#scheduleBulk();
   }
 

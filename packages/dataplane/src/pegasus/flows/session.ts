@@ -317,7 +317,7 @@ export class Session {
       clock: this.#options.clock,
       memory: this.#options.memory,
       onFrame: (frame) => {
-        if (frame.type === "data") lane.noteReceivedData(frame.bytes.length);
+        if (frame.type === "data") lane.noteReceivedData(frame.bytes.length, this.mux.carriesTunnel(frame.flowId));
         this.mux.receive(frame);
       },
       onReady: () => {

@@ -15,20 +15,23 @@ export class TrafficCounter {
   #sent = 0;
   #received = 0;
   #isInteractive = false;
+  #isTunnelOnly = true;
 
   constructor(fingerprint: string) {
     this.#fingerprint = fingerprint;
   }
 
-  addSent(bytes: number, isInteractive: boolean): void {
+  addSent(bytes: number, isInteractive: boolean, isTunnelOnly: boolean): void {
     if (this.#sent === 0) used.add(this);
     this.#sent += bytes;
     this.#isInteractive ||= isInteractive;
+    this.#isTunnelOnly &&= isTunnelOnly;
   }
 
-  addReceived(bytes: number): void {
+  addReceived(bytes: number, isTunnelOnly: boolean): void {
     if (this.#received === 0) used.add(this);
     this.#received += bytes;
+    this.#isTunnelOnly &&= isTunnelOnly;
   }
 
   take(): LinkTraffic {
@@ -37,11 +40,13 @@ export class TrafficCounter {
       sent: this.#sent,
       received: this.#received,
       isInteractive: this.#isInteractive,
+      isTunnelOnly: this.#isTunnelOnly,
     };
     used.delete(this);
     this.#sent = 0;
     this.#received = 0;
     this.#isInteractive = false;
+    this.#isTunnelOnly = true;
     return traffic;
   }
 }

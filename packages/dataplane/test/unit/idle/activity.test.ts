@@ -153,3 +153,12 @@ test.each([
   }
   expect(path.state).toBe(state);
 });
+
+test("a path stays idle while its links carry only the tunnel's keepalives", () => {
+  const path = new PathModel();
+  for (let now = 0; now < 3 * MINUTE_MS; now += 10_000) {
+    path.noteProxied({ sent: 34, received: 98, isInteractive: true, isTunnelOnly: true }, now);
+    path.review(now);
+  }
+  expect(path.state).toBe("idle");
+});
