@@ -29,7 +29,7 @@ export interface Decision {
   /**
    * What the kernel must do, with its present congestion window:
    * - `resume`: restart BBR, because a transfer begins after a rest.
-   * - `restart`: return to BBR after a takeover.
+   * - `restart`: return to BBR after a takeover, or to its startup phase because the path has become faster.
    * - `slow-start`: leave BBR, and enlarge the congestion window as far as the link uses it.
    */
   readonly action: "resume" | "restart" | "slow-start" | undefined;
@@ -77,7 +77,8 @@ export class CongestionController {
       const bytesPerMs = lower(ofWindow, this.#pacing.limit(path, undefined));
       return { action: isSlowStarting ? undefined : "slow-start", bytesPerMs, windowBytes };
     }
-    if (resumes || model === undefined)
+    const isOutgrown = this.#pacing.hasOutgrownLimit(path, model) && !isYielding;
+    if (resumes || isOutgrown || model === undefined)
       return { action: resumes ? "resume" : "restart", bytesPerMs: this.#pacing.limit(path, undefined), windowBytes };
     const bytesPerMs = lower(this.#pacing.limit(path, model), this.#backOff.limit(path, model, isYielding));
     return { action: undefined, bytesPerMs, windowBytes };

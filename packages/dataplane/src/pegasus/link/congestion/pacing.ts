@@ -31,18 +31,26 @@ export class Pacing {
   #transferredAtMs = Number.NEGATIVE_INFINITY;
   /** Since when the link has had data to send, and the path has not been full. */
   #probingFromMs = 0;
+  #hadLimit = false;
 
   /** Call it before a write. Returns true if the link has rested, and BBR should restart now. */
-  resumes({ sample, rate, nowMs }: PathEstimate, writeBytes: number): boolean {
-    const { leastRoundTripMs, segmentBytes, windowBytes, inFlightBytes, unsentBytes } = sample;
+  resumes(path: PathEstimate, writeBytes: number): boolean {
+    const { sample, rate, nowMs } = path;
     // On a slow path, one write takes longer than a rest.
-    const isBusy = unsentBytes >= TRANSFER_BYTES || inFlightBytes >= 32 * TRANSFER_BYTES;
+    const isBusy = sample.unsentBytes >= TRANSFER_BYTES || sample.inFlightBytes >= 32 * TRANSFER_BYTES;
     const hasRested = !isBusy && nowMs - this.#transferredAtMs >= PACING_TIMING.restMs;
     if (writeBytes >= TRANSFER_BYTES) this.#transferredAtMs = nowMs;
-    // BBR shrinks its window during a measurement or a recovery, and a restart would lose the window to restore.
-    const isMeasuring = windowBytes <= MEASURING_SEGMENTS * segmentBytes;
-    const hasWindow = !isMeasuring && 2 * windowBytes >= rate.bytesPerMs * leastRoundTripMs;
-    return hasRested && hasWindow && rate.bytesPerMs > 0 && leastRoundTripMs >= SHORTEST_PATH_MS;
+    return hasRested && 2 * sample.windowBytes >= rate.bytesPerMs * sample.leastRoundTripMs && mayRestart(path);
+  }
+
+  /**
+   * Returns true once when the path has delivered more than its known limit, and BBR should restart. BBR takes a limited
+   * pace for a full path, ends its startup phase, and then gains only a quarter in eight round trips.
+   */
+  hasOutgrownLimit(path: PathEstimate, model: BbrModel | undefined): boolean {
+    const isOutgrown = this.#hadLimit && !path.rate.isLimit;
+    this.#hadLimit = path.rate.isLimit;
+    return isOutgrown && model !== undefined && !isStarting(model) && mayRestart(path);
   }
 
   /**
@@ -61,4 +69,10 @@ export class Pacing {
     const excess = (rate.isShallow ? EXCESS.shallow : EXCESS.usual) * 2 ** verdicts;
     return Math.min(GAIN.searching, 1 + excess) * rate.bytesPerMs;
   }
+}
+
+function mayRestart({ sample, rate }: PathEstimate): boolean {
+  // BBR shrinks its window during a measurement or a recovery, and a restart would lose the window to restore.
+  const isMeasuring = sample.windowBytes <= MEASURING_SEGMENTS * sample.segmentBytes;
+  return !isMeasuring && rate.bytesPerMs > 0 && sample.leastRoundTripMs >= SHORTEST_PATH_MS;
 }

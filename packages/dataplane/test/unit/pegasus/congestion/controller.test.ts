@@ -191,6 +191,13 @@ describe.each([
   });
 });
 
+test("a file on a path that has become six times as fast takes less than twice the time of the next file", () => {
+  const link = new LinkSender({ handshakeMs: 40, fileBytes: [1e6] }, { rate: knownRate(2, 40) });
+  run(pathOf(12, 40, 40), [link], { untilMs: 10_000 });
+  const [first = Number.NaN, next = Number.NaN] = fileTimesOf(link, -1);
+  expect(first).toBeLessThan(2 * next);
+});
+
 test("the pause after a transfer is not a stall of the path", () => {
   const estimator = new PathEstimator(knownRate(10, 50));
   const idle = { ...new Tcp(50).sample(0), sentBytes: 4000, acknowledgedBytes: 4000, deliveredSegments: 3 };
