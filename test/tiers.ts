@@ -102,7 +102,7 @@ export const SYSTEM_TIER: readonly string[] = [
   "packages/dataplane/test/unit/repair/{no-harm,path-loss}.test.ts",
   "test/{attacks,fuzz,revocation}/*.test.ts",
   "test/conformance/second-implementation.test.ts",
-  "test/simulation/{simulation,storm,fleet/fleet,team/team}.test.ts",
+  "test/simulation/{simulation,storm,fleet/fleet,team/team,large/absent-limit}.test.ts",
 ];
 
 /** The files that take longest in their tier. They start first. */

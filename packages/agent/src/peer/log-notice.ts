@@ -90,6 +90,11 @@ export function logNotice(log: Log, notice: Notice): void {
           reason: "set this host's clock, and use NTP",
         });
       return;
+    case "too_many_absent":
+      log.warn("gossip.too_many_absent", {
+        reason: `over ${notice.most} members are absent, so branches cannot tell which others are up: delete the peers that are gone for good`,
+      });
+      return;
     case "called":
       log.debug("relay.called", { peer_id: notice.peer });
       return;

@@ -101,6 +101,7 @@ function eventsFrom(peer: LocalPeer, notice: PeerNotice): ClusterEvent[] {
     case "equivocation":
     case "duplicate_identity":
     case "clock_skew":
+    case "too_many_absent":
     case "called":
     case "answered":
     case "call_failed":

@@ -124,6 +124,8 @@ export type Notice =
   | { readonly type: "duplicate_identity"; readonly record?: SignedRecord; readonly reportedBy?: PeerId }
   /** This host's clock has started or stopped disagreeing with the cluster's time. See `ClusterView.clockSkewMs`. */
   | { readonly type: "clock_skew"; readonly skewMs: number | undefined }
+  /** More members are absent than this hub can report to its leaves, whose view of each other is then incomplete. */
+  | { readonly type: "too_many_absent"; readonly most: number }
   | { readonly type: "called"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   | { readonly type: "answered"; readonly peer: PeerId; readonly call: CallId; readonly body: string }
   | { readonly type: "call_failed"; readonly peer: PeerId; readonly call: CallId; readonly wasSent: boolean };

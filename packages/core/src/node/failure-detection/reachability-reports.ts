@@ -91,6 +91,8 @@ export class ReachabilityReports {
   /** True if the next record must be sent even though no neighbour was lost or has returned. */
   #isAnnouncing = false;
   #isLeaf = false;
+  /** True if this peer's latest record omits links that its leaves should learn about. */
+  #isIncomplete = false;
 
   constructor(state: NodeState, events: ReachabilityEvents) {
     this.#state = state;
@@ -430,6 +432,10 @@ export class ReachabilityReports {
     const isNotable = ({ peer_id }: ReportEntry): boolean =>
       named.has(peer_id) || this.#ownByPeer.get(peer_id)?.change !== undefined;
     const reported = reportBodyOf(entries, hasLeaves ? this.#membersBut(self) : undefined, isNotable);
+    const isIncomplete = hasLeaves && reported.summary === undefined && reported.peers.length < entries.length;
+    if (isIncomplete && !this.#isIncomplete)
+      this.#state.outbox.notify({ type: "too_many_absent", most: LIMITS.summaryPeers });
+    this.#isIncomplete = isIncomplete;
     const body = { ...reported, ...(this.#isLeaf && { is_leaf: true }) };
     for (const report of this.#ownByPeer.values()) {
       if (report.change !== undefined) report.reportedAt = now.monotonic;
