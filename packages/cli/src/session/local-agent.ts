@@ -5,9 +5,7 @@ import { type Client, type ClusterIdentity, ConnectionError, TlsMismatchError } 
 import { EXIT, Failure } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
 import { identityOf, openClient, pinned } from "./clients.ts";
-
-const DEFAULT_URL = "https://127.0.0.1:8080";
-const DEFAULT_TOKEN_FILE = "/var/lib/arctic/agent/recovery.token";
+import { readLocalSettings } from "./local-settings.ts";
 
 /** The agent on this host. Root calls it with the recovery token and the certificate from its state directory. */
 export interface LocalAgent {
@@ -48,11 +46,12 @@ export function localAccess(flags: LocalFlags): LocalAccess | undefined {
 }
 
 function readAccess(flags: LocalFlags): LocalAccess {
-  const tokenFile = flags["recovery-token-file"] ?? DEFAULT_TOKEN_FILE;
+  const settings = readLocalSettings();
+  const tokenFile = flags["recovery-token-file"] ?? join(settings.stateDir, "recovery.token");
   const token = readState(tokenFile).trim();
   const tls = readState(join(dirname(tokenFile), "tls.pem"));
   const tlsFingerprint = new X509Certificate(tls).fingerprint256.replaceAll(":", "").toLowerCase();
-  return { url: flags.url ?? DEFAULT_URL, token, tls, tlsFingerprint };
+  return { url: flags.url ?? settings.url, token, tls, tlsFingerprint };
 }
 
 /** Connects to this host's agent. If the agent does not answer, throws a Failure that says how to fix that. */
@@ -105,11 +104,11 @@ function readState(path: string): string {
 function failureOf(error: unknown, url: string): unknown {
   if (error instanceof ConnectionError && error.errno === "ECONNREFUSED")
     return new Failure(EXIT.connection, "NO_AGENT", `no agent answers at ${url}.`, {
-      next: "Start it: systemctl start arctic-agent. journalctl -u arctic-agent says why it stopped. If it uses another port, specify it with --url.",
+      next: "Start it: systemctl start arctic-agent. journalctl -u arctic-agent says why it stopped. If /etc/arctic/agent.yaml does not have its port, specify it with --url.",
     });
   if (error instanceof ConnectionError || error instanceof TlsMismatchError)
     return new Failure(EXIT.connection, "PORT_TAKEN", `another program answers at ${url}, not this host's agent.`, {
-      next: "ss -ltnp shows which program. Stop it, or set api_port in /etc/arctic/agent.yaml; then restart arctic-agent and specify the port with --url.",
+      next: "ss -ltnp shows which program. Stop it, or set api_port in /etc/arctic/agent.yaml; then restart arctic-agent.",
     });
   return error;
 }
