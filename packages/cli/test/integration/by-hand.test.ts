@@ -27,7 +27,7 @@ beforeAll(async () => {
   await ok("license", "keygen", "--out", at("root.key"), "--roots", at("roots.json"));
   const limits = ["--max-nodes", "5", "--max-services", "10", "--expires", "365d"];
   await ok("license", "issue", "--key", at("root.key"), ...limits, "--out", at("license.json"));
-  agents = await Promise.all(["alpha", "beta", "gamma"].map((name) => startAgent(at(name), at("roots.json"))));
+  agents = await Promise.all(["alpha", "beta", "gamma", "delta"].map((name) => startAgent(at(name), at("roots.json"))));
 });
 afterAll(async () => {
   await Promise.all(agents.map((agent) => agent.stop()));
@@ -96,6 +96,20 @@ test("all peers, and the revoked one, show the reason for a revocation", async (
   const { tls_fingerprint } = await json("cluster", "identity", "--url", url);
   const itself = ["--url", url, "--tls-fingerprint", tls_fingerprint];
   await expect.poll(() => ok("cluster", "status", ...itself), { timeout: 15_000 }).toContain(`was revoked ${said}`);
+});
+
+test("a host whose credential is in the configuration is added without a further step, but only while it is empty", async () => {
+  const { cluster_id } = await json("cluster", "identity");
+  expect((await bootstrap(3, "delta")).code).toBe(0);
+  await ok("config", "use", cluster_id);
+  const atDelta = ["--url", `https://${addressOf(3)}`];
+  await ok("networks", "add", "10.4.0.0/24", "--peer", "delta", ...atDelta);
+  expect((await arctic("peers", "add", addressOf(3))).code).toBe(1);
+  expect(await json("cluster", "status", ...atDelta)).not.toHaveProperty("open_until");
+
+  await ok("networks", "delete", "delta", "--yes", ...atDelta);
+  await ok("peers", "add", addressOf(3));
+  expect(await membersOf()).toContain("delta");
 });
 
 test("a peer in a larger cluster can be opened to another cluster", async () => {

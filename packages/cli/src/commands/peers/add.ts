@@ -1,10 +1,11 @@
-import type { FoundPeer } from "@arctic/client";
+import { ApiError, type FoundPeer } from "@arctic/client";
 import { hostPortReader } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import { clusterAt } from "../../config/config.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
+import { openEmptyHost } from "../../session/open-empty-host.ts";
 import { isEnded, warnOfNamesakes } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
@@ -13,7 +14,8 @@ import { peerFields } from "../../view/peers.ts";
 export default class PeersAdd extends ClusterCommand {
   static override summary = "Add a host that was bootstrapped for this cluster.";
   static override description =
-    "Bootstrap the host with --accept-key first, or open it with arctic bootstrap --reopen. It then belongs to this cluster only, and the " +
+    "If this configuration has the credential from the host's bootstrap, and the host is empty, nothing else is needed. Otherwise " +
+    "bootstrap the host with --accept-key, or open it with arctic bootstrap --reopen. It then belongs to this cluster only, and the " +
     "credential from its bootstrap loses access. If this configuration has the host's key, it must match. Otherwise the CLI " +
     "shows the key and asks for a confirmation. For a new host, arctic peers invite is simpler.";
   static override examples = [
@@ -37,8 +39,14 @@ export default class PeersAdd extends ClusterCommand {
     const session = await this.connect(flags);
     const expected = flags["expect-key"] ?? clusterAt(session.config, address)?.peer.public_key;
     const wanted = { address, name: flags.name, expect_key: expected };
-    const peer = await session.client.addPeer(wanted, async (found) => {
-      if (expected === undefined) await confirmKey(found, address, flags);
+    const add = () =>
+      session.client.addPeer(wanted, async (found) => {
+        if (expected === undefined) await confirmKey(found, address, flags);
+      });
+    const peer = await add().catch(async (error: unknown) => {
+      const isRefused = error instanceof ApiError && error.code === "HANDSHAKE_FAILED";
+      if (isRefused && (await openEmptyHost(session, flags, address))) return add();
+      throw error;
     });
     const peers = await session.client.allPeers();
     savePeers(session, peers);
