@@ -9,9 +9,9 @@ import type { Facts, FaultTable } from "./table.ts";
 type Gateway = Facts<"gateway">;
 
 const overlapping =
-  (remedy: (other: string) => string) =>
+  (remedy: (other: string, isNested: boolean) => string) =>
   ({ cidr, other, other_cidr }: Facts<"cidr" | "other" | "other_cidr">) =>
-    `(${cidr}) overlaps the network ${other} (${other_cidr}): ${remedy(other)}`;
+    `(${cidr}) overlaps the network ${other} (${other_cidr}): ${remedy(other, cidr !== other_cidr)}`;
 
 /** These sentences complete "the network NAME …". `other` is the name of an older network. */
 const NOT_IN_FORCE = {
@@ -25,7 +25,11 @@ const NOT_IN_FORCE = {
   group_is_network: ({ group }: Facts<"group">) => `is in the group ${group}, but that is the name of a network`,
   group_is_first_name: ({ group, other }: Facts<"group" | "other">) =>
     `is in the group ${group}, but that was the original name of the network ${other}, and stays reserved: choose another group, or first delete ${other}`,
-  network_overlaps: overlapping(() => "give it other addresses with --as, or with the field as"),
+  network_overlaps: overlapping((_other, isNested) =>
+    isNested
+      ? "a network cannot lie inside another, so narrow the wider one. A rule can name a subnet by its CIDR"
+      : "give it other addresses with --as, or with the field as",
+  ),
   device_overlaps: overlapping(() => "give it other addresses"),
   internet_overlaps: overlapping((other) => `add its peer to ${other} as a second gateway`),
 };
