@@ -55,6 +55,7 @@ export function AccessPage({ state }: { readonly state: State }) {
                 { head: "Addresses", cell: ({ cidr, as }) => (as === undefined ? cidr : `${cidr} as ${as}`) },
                 { head: "Gateways", cell: ({ peer_ids }) => peer_ids.map((id) => nameOf(peers, id)).join(", ") },
                 { head: "Groups", cell: ({ groups }) => groups.join(", "), isExtra: true },
+                { head: "Masquerade", cell: ({ masquerade }) => (masquerade ? "yes" : ""), isExtra: true },
                 {
                   head: "State",
                   cell: ({ name }) => <StateBadge state={stateByNetwork.get(name) ?? "unknown"} />,

@@ -6,6 +6,7 @@ import { pathsIn } from "../state/paths.ts";
 import type { State } from "../state/store.ts";
 import { RecentChanges, RecentOutages } from "./last-day.tsx";
 import { ClusterMap } from "./map.tsx";
+import { NextStep } from "./next-step.tsx";
 import { SiteGrid } from "./site-grid.tsx";
 import { Tiles } from "./tiles.tsx";
 
@@ -20,6 +21,7 @@ export function Overview({ state }: { readonly state: State }) {
     <>
       <h1 class="unseen">Overview</h1>
       <Tiles state={state} paths={paths} />
+      <NextStep state={state} />
       <Card title={problems.length === 0 ? "Nothing is wrong" : countText(problems.length, "problem")}>
         {problems.length === 0 ? (
           <p class="empty">
