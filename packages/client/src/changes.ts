@@ -172,8 +172,19 @@ function settingsOf(value: Resources[Type]): string {
     const { name, description, addresses, etag, state, is_down, agent_version, has_dataplane } = value;
     return JSON.stringify([name, description, addresses, etag, state, is_down, agent_version, has_dataplane]);
   }
-  const { faults, problem, state, reason, overall_state, refused_by, status, file_status, is_expired, ...settings } =
-    value as Network & Device;
+  const {
+    faults,
+    problem,
+    state,
+    reason,
+    overall_state,
+    refused_by,
+    route_via,
+    status,
+    file_status,
+    is_expired,
+    ...settings
+  } = value as Network & Device;
   return JSON.stringify(settings);
 }
 

@@ -56,7 +56,7 @@ export {
 export { dnsNameOf, selectorShortener } from "./names/selectors.ts";
 export { accessMatrixOf } from "./overview/matrix.ts";
 export { networkState, overviewOf, pathText, siteState } from "./overview/overview.ts";
-export { onlyBareAddress, publicStandIn } from "./overview/public-peers.ts";
+export { isPublicAddress, onlyBareAddress, publicStandIn } from "./overview/public-peers.ts";
 export { hostIn } from "./overview/reach.ts";
 export { stepsOfChanges } from "./plan/change-steps.ts";
 export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";
@@ -70,6 +70,7 @@ export {
   skippedDeviceText,
   withoutAbsentDevices,
 } from "./plan/revoked-keys.ts";
+export { addressBesideRouter, DEVICE_RANGE, masqueradeOffer, routerDestinations } from "./plan/router-routes.ts";
 export {
   changeOfStep,
   changesOf,

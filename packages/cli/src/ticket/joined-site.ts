@@ -1,6 +1,7 @@
 /** Adds the LAN of a host that has just joined. A network needs an operator's signature, which a ticket cannot give. */
 import type { Client, ClusterStatus, PolicyChange } from "@arctic/client";
 import { addSite, type SiteFlags, siteChange } from "../access/changes.ts";
+import { adviseOnRouter } from "../access/router-routes.ts";
 import { endpointsOf } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { configFailure, EXIT } from "../host/failure.ts";
@@ -22,12 +23,14 @@ export async function addJoinedSite(
   preview: (operator: Client, change: PolicyChange) => Promise<unknown>,
 ): Promise<void> {
   const { network: cidr } = flags;
+  const own = (await local.client.allNetworks()).filter(({ peer_ids }) => peer_ids.includes(peer_id));
+  for (const { name } of own) await adviseOnRouter(local.client, name);
   if (cidr === undefined) return;
   const peerName = peers.find((peer) => peer.peer_id === peer_id)?.name ?? peer_id;
   const known = readConfig(configPathOf(flags)).clusters[cluster_id];
   const auth = known && credentialsOf(known);
   const operator = auth && openClient({ endpoints: [local.url], trust: pinned(local.tlsFingerprint), auth });
-  const present = (await local.client.allNetworks()).find((one) => one.cidr === cidr && one.peer_ids.includes(peer_id));
+  const present = own.find((one) => one.cidr === cidr);
   if (present !== undefined) {
     say(`${cidr} is the network ${present.name}.`);
     if (settingsOf(flags).length > 0)

@@ -66,6 +66,8 @@ const networkSchema = z.object({
   overall_state: z.enum(["active", "degraded", "inactive"]).optional(),
   /** The gateways that report refusing the network, if any. `problem` then contains their reasons. */
   refused_by: z.array(peerId).optional(),
+  /** Present if the gateway is not the LAN's router: its address in the LAN, via which that router must route other sites. */
+  route_via: z.string().optional(),
 } satisfies SchemasFor<typeof POLICY_FIELDS.network> & z.ZodRawShape);
 export type Network = z.infer<typeof networkSchema>;
 

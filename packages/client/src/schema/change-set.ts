@@ -115,7 +115,7 @@ const effectsSchema = z.object({
   outdated_files: z.array(z.object({ device: z.string(), reason: z.string() })),
   /** The gateways that are too old for a rule, and would refuse its traffic. */
   refusing_gateways: z.array(z.object({ gateway: z.string(), rule: z.string(), reason: z.string() })),
-  /** A sentence for each route of another program that gains or loses traffic, and for each gateway that becomes unreachable. */
+  /** A sentence for each route of another program that gains or loses traffic, for each gateway that becomes unreachable, and for the routes that a LAN's router needs. */
   rerouted: z.array(z.object({ gateway: z.string(), text: z.string(), is_cut: z.boolean() })).optional(),
   /** Present if a list was cut off. */
   is_truncated: z.boolean().optional(),

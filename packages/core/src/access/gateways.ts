@@ -41,6 +41,8 @@ export interface Gateway {
   readonly links: readonly {
     readonly name?: string;
     readonly is_uplink?: boolean;
+    /** True if the interface has a default route, but is no uplink, because it is in one of the gateway's networks. */
+    readonly has_router?: boolean | undefined;
     readonly addresses: readonly string[];
   }[];
   /**

@@ -22,10 +22,13 @@ export function publicStandIn(peers: readonly Peer[]): Peer | undefined {
 
 /** A peer behind NAT also announces its router's address, but only after its own. */
 function isPublic({ addresses, fixed_addresses = [] }: Peer): boolean {
-  return [...addresses.slice(0, 1), ...fixed_addresses].some((text) => {
-    const address = parseAnyAddress(hostOf(text));
-    return address === undefined || !NOT_PUBLIC.some((cidr) => isInCidr(parseCidr(cidr) as Cidr, address));
-  });
+  return [...addresses.slice(0, 1), ...fixed_addresses].some(isPublicAddress);
+}
+
+/** Takes `HOST:PORT`. A name counts as public. */
+export function isPublicAddress(text: string): boolean {
+  const address = parseAnyAddress(hostOf(text));
+  return address === undefined || !NOT_PUBLIC.some((cidr) => isInCidr(parseCidr(cidr) as Cidr, address));
 }
 
 function hostOf(address: string): string {

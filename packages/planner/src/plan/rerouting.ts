@@ -8,6 +8,7 @@ import { formatAddress, parseCidr } from "@arctic/core/cidr";
 import { ownAddressesIn } from "@arctic/core/internal";
 import { dnsNameOf } from "../names/selectors.ts";
 import { shortNames } from "./effect-text.ts";
+import { routerNotes } from "./router-routes.ts";
 
 type Rerouted = NonNullable<ChangeEffects["rerouted"]>[number];
 type Route = NonNullable<Gateway["routes"]>[number];
@@ -33,6 +34,7 @@ export function reroutedBetween(before: Access, after: Access, gateways: Gateway
     ...begun.flatMap((one) => takenRoute(one, after, gateways) ?? []),
     ...[...byNetwork].flatMap(([network, some]) => lostLogins(network, some, after, gateways)),
     ...ended.flatMap((one) => returnedRoute(one, gateways) ?? []),
+    ...routerNotes(before, after, gateways),
   ];
 }
 

@@ -12,7 +12,7 @@ import {
 } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { endOfRule } from "@arctic/core/internal";
-import { withDetail } from "@arctic/planner";
+import { addressBesideRouter, withDetail } from "@arctic/planner";
 import { serviceIdsInto } from "../../gateway/network/plan-from-access.ts";
 import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -93,6 +93,7 @@ export function networkFrom(scene: Scene, network: NetworkValue & Authored): Net
   const refused_by = lasting ? [] : network.peer_ids.filter((id) => faultsOf(network, gateways(id)).length > 0);
   const problem = lasting ?? refused_by.flatMap((id) => faultsOf(network, gateways(id))).join("; ");
   const faults = conflict ? [conflict] : gatewayFaults(scene, network);
+  const route_via = addressBesideRouter(network, gateways);
   return {
     ...network,
     peer_ids: [...network.peer_ids],
@@ -100,6 +101,7 @@ export function networkFrom(scene: Scene, network: NetworkValue & Authored): Net
     etag: etagFor(peer.policy, network),
     ...(problem && { problem }),
     ...(refused_by.length > 0 && { refused_by }),
+    ...(route_via && { route_via }),
     ...stateOf(peer, network),
     faults: faults.map(withDetail),
     overall_state: faults.some(({ code }) => code !== "network_degraded") ? "inactive" : overallState(scene, network),

@@ -1,12 +1,15 @@
 import { accessOf, networkState } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
+import { routerRoutesOf, routerRoutesText } from "../../access/router-routes.ts";
 import { gatewaysText, problemText, rulesTable } from "../../access/view.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { fields } from "../../view/table.ts";
 
 export default class NetworksGet extends ClusterCommand {
   static override summary = "Show a network, and the rules that apply to it.";
+  static override description =
+    "If its gateway is not the LAN's router, this also lists the routes that the router needs.";
   static override examples = ["arctic networks get hq"];
   static override args = {
     network: Args.string({ required: true, ignoreStdin: true, description: "Name of the network." }),
@@ -20,7 +23,8 @@ export default class NetworksGet extends ClusterCommand {
     const access = accessOf(networks, all, [], await client.allServers());
     const isNamed = (selector: string) => access.select(selector).networks.some(({ name }) => name === network.name);
     const rules = all.filter(({ from, to }) => [...from, ...to].some(isNamed));
-    this.print(flags, { ...network, rules }, (paint) => {
+    const router_routes = await routerRoutesOf(client, network);
+    this.print(flags, { ...network, rules, router_routes }, (paint) => {
       const head = fields([
         ["name", network.name],
         ["first name", network.first_name],
@@ -34,7 +38,8 @@ export default class NetworksGet extends ClusterCommand {
         ["problem", problemText(network)],
         ["changed", `${network.changed_at} by ${network.changed_by}`],
       ]);
-      return `${head}\n\n${rules.length === 0 ? "No rule applies to it." : rulesTable(rules, paint)}`;
+      const applying = rules.length === 0 ? "No rule applies to it." : rulesTable(rules, paint);
+      return [head, applying, ...(router_routes?.length ? [routerRoutesText(router_routes)] : [])].join("\n\n");
     });
   }
 }

@@ -28,9 +28,16 @@ export type NetworkFaultCode = (typeof NETWORK_FAULTS)[number];
 export const gatewayReportSchema = z.object({
   /**
    * The host's interfaces. Each address includes its prefix length. An uplink has a default route, and no address in
-   * any of the host's own networks.
+   * any of the host's own networks. `has_router` marks the other interfaces with a default route.
    */
-  links: z.array(z.object({ name: z.string(), is_uplink: z.boolean(), addresses: z.array(cidr) })),
+  links: z.array(
+    z.object({
+      name: z.string(),
+      is_uplink: z.boolean(),
+      has_router: z.boolean().optional(),
+      addresses: z.array(cidr),
+    }),
+  ),
   /** The networks that the host reaches through interfaces other than its uplinks. */
   lans: z.array(cidr),
   /** Other programs' routes, except default routes and connected networks. Absent if there are none, and before 0.7. */

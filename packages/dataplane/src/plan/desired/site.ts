@@ -65,11 +65,13 @@ export function siteOf(table: Networks, host: Host, { hasInnerNamespace }: HostC
     ...host.routes.filter((route) => route.network.prefix > 1 && route.links.some(isLan)),
   ].map(({ network }) => network);
   const routes = specificRoutes(host);
+  const routed = uplinksOf(host);
   return {
     ...(routes.length > 0 && { routes }),
     links: links.map(({ name, addresses }) => ({
       name,
       is_uplink: outward.has(name),
+      ...(routed.has(name) && !outward.has(name) && { has_router: true }),
       addresses: addresses.map(({ cidr }) => cidr).filter((cidr) => !cidr.startsWith("fe80:")),
     })),
     lans: outermost(lans.filter((lan) => !overlaps(LINK_LOCAL, lan))).map(formatCidr),
