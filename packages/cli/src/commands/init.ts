@@ -3,12 +3,14 @@ import { hostname } from "node:os";
 import { dirname } from "node:path";
 import type { ClusterIdentity, Network } from "@arctic/client";
 import { createId, nobleCrypto, type PeerId, rfc3339FromMs } from "@arctic/core";
+import { hostPortReader } from "@arctic/core/readers";
 import * as Flags from "@oclif/core/flags";
 import { addSite, checkSite, type SiteFlags } from "../access/changes.ts";
 import { peerNameFlag, siteFlags } from "../access/flags.ts";
+import { adviseOnRouter } from "../access/router-routes.ts";
 import { type KnownCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
-import { EXIT, Failure, messageOf } from "../host/failure.ts";
+import { EXIT, Failure, messageOf, valueFrom } from "../host/failure.ts";
 import { readPrivate, writeNew } from "../host/files.ts";
 import { signLicense } from "../license/license-file.ts";
 import { createRootKey, type RootKey, readRootKey, rootKeyText } from "../license/root-key.ts";
@@ -17,7 +19,7 @@ import { clusterFrom } from "../session/bootstrap.ts";
 import { credentialsOf, openClient, pinned } from "../session/clients.ts";
 import { type LocalAgent, openLocalAgent, requireNotRemoved } from "../session/local-agent.ts";
 import { withNextStep } from "../session/write-outcome.ts";
-import { invite, joinInstructions } from "../ticket/invite.ts";
+import { invite, joinInstructions, noteIfPrivate } from "../ticket/invite.ts";
 import { NEVER_EXPIRES, NO_LIMIT } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
@@ -28,9 +30,20 @@ export default class Init extends ClusterCommand {
     "Run it as root on a host where arctic-agent runs. It creates your own license root and a license that never expires and " +
     "has no limits, saves the operator's secret in the configuration, and prints a ticket for the next host. If you have a " +
     "license from a vendor, use arctic bootstrap instead.";
-  static override examples = ["arctic init --name site-a", "arctic init --name hq --network 10.1.0.0/24"];
+  static override examples = [
+    "arctic init --name site-a",
+    "arctic init --name hq --network 10.1.0.0/24",
+    "arctic init --name hub --address hub.example.com",
+  ];
   static override flags = {
     name: peerNameFlag({ helpValue: "NAME", summary: "Name of the peer. Default: the host name." }),
+    address: Flags.string({
+      multiple: true,
+      multipleNonGreedy: true,
+      helpValue: "HOST[:PORT]",
+      summary:
+        "Address to announce instead of the detected ones, such as a cloud instance's public address. Default port: the agent's. Can be repeated.",
+    }),
     "license-key": Flags.string({
       helpValue: "FILE",
       default: "/etc/arctic/license.key",
@@ -54,6 +67,8 @@ export default class Init extends ClusterCommand {
     const name = flags.name ?? hostname();
     checkSite(flags, name);
     const local = await openLocalAgent(flags);
+    const readAddress = hostPortReader(Number(new URL(local.url).port || 443));
+    const addresses = flags.address?.map((text) => valueFrom("--address", text, readAddress));
     const { identity } = local;
     if (identity !== undefined) await requireNotRemoved(local);
     if (identity !== undefined && !flags.force) {
@@ -76,8 +91,8 @@ export default class Init extends ClusterCommand {
     save(configPath, cluster);
     const client = clientOf(cluster, local);
     // With --force, the peer keeps its record, so the setting may also have to be turned off.
-    if (flags.relay || identity !== undefined)
-      await client.updatePeer(cluster.default_peer as PeerId, { is_relay: flags.relay });
+    if (flags.relay || identity !== undefined || addresses !== undefined)
+      await client.updatePeer(cluster.default_peer as PeerId, { is_relay: flags.relay, addresses });
     const invited = await invite(client, cluster);
     const network = await addSite(client, flags, cluster.default_peer as PeerId, name).catch((error: unknown) => {
       throw withNextStep(error, "The cluster is created, without the network. Correct the command, and run it again.");
@@ -94,11 +109,13 @@ export default class Init extends ClusterCommand {
       network,
     };
     this.print(flags, shown, () => `Cluster created. ${joinInstructions(invited)}`);
+    noteIfPrivate(ticket);
     if (network !== undefined)
       say(
         `${network.cidr} is the network ${network.name}. To add a site with its LAN: arctic peers invite --name SITE --network CIDR. ` +
           "To connect all sites: arctic access allow --from all --to all",
       );
+    if (network !== undefined) await adviseOnRouter(client, network.name);
     say(
       `Move ${flags["license-key"]} to a safe place off this host. With it and this host's address or DNS name, you can replace the host if it is lost.`,
     );

@@ -1,11 +1,13 @@
 import type { Client, Redeemed } from "@arctic/client";
 import { type IssuedTicket, prepareTicket } from "@arctic/client/portable";
-import { publicStandIn } from "@arctic/planner";
+import { isPublicAddress, publicStandIn } from "@arctic/planner";
 import { explainNoSharedTickets } from "../compat/old-agents.ts";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { shellWord } from "../view/format.ts";
+import { say } from "../view/output.ts";
+import { sharedTicketFrom, ticketFrom } from "./ticket.ts";
 
 /** Returns the client with which to create a ticket, whose holder must dial the issuer. Flags can choose the issuer. */
 export async function ticketIssuer(client: Client, { url, peer }: SessionFlags): Promise<Client> {
@@ -66,4 +68,19 @@ function requireKnown(
 export function joinInstructions({ ticket }: IssuedTicket, peerName?: string): string {
   const naming = peerName === undefined ? "" : ` --name ${shellWord(peerName)}`;
   return `To add a host, run there:  arctic join ${ticket}${naming}  (one host, valid for 1 hour)`;
+}
+
+/** Returns the cause and the remedy if a ticket has only private addresses. */
+export function privateTicketText(addresses: readonly string[]): string | undefined {
+  if (addresses.some(isPublicAddress)) return undefined;
+  const port = addresses[0]?.split(":").at(-1) ?? "8080";
+  return (
+    `The ticket has only private addresses (${addresses.join(", ")}), which a host elsewhere on the internet cannot reach. ` +
+    `For such a host, run on the inviting host: arctic peers update NAME --address PUBLIC:${port}, and then arctic peers invite`
+  );
+}
+
+export function noteIfPrivate(ticket: string): void {
+  const text = privateTicketText((sharedTicketFrom(ticket) ?? ticketFrom(ticket)).addresses);
+  if (text !== undefined) say(text);
 }

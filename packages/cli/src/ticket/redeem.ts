@@ -3,6 +3,7 @@ import { hostTagOf, proofOf, type Ticket } from "@arctic/client/portable";
 import { base64urlFromBytes, rfc3339FromMs } from "@arctic/core";
 import { EXIT, Failure } from "../host/failure.ts";
 import { openClient, pinned } from "../session/clients.ts";
+import { privateTicketText } from "./invite.ts";
 
 /**
  * Redeems the ticket at the inviting agent. The same host may repeat this, for example after a lost reply. `timeoutMs`
@@ -43,7 +44,12 @@ function failureOf(error: unknown, { addresses, expiresAt }: Ticket): unknown {
     });
   if (error instanceof ConnectionError)
     return new Failure(EXIT.connection, "CONNECTION", `the inviting host does not answer: ${error.message}.`, {
-      next: `This host must reach ${places} over TCP. Does the agent run there, and does a firewall let this host in? The ticket is unused.`,
+      next: [
+        `This host must reach ${places} over TCP. Does the agent run there, and does a firewall let this host in? The ticket is unused.`,
+        privateTicketText(addresses) ?? [],
+      ]
+        .flat()
+        .join(" "),
     });
   if (error instanceof TlsMismatchError)
     return new Failure(

@@ -8,7 +8,7 @@ import { FUTURE_PEER } from "../../access/preview.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { askText } from "../../host/prompt.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
-import { invite, inviteSeveral, joinInstructions, ticketIssuer } from "../../ticket/invite.ts";
+import { invite, inviteSeveral, joinInstructions, noteIfPrivate, ticketIssuer } from "../../ticket/invite.ts";
 import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
 
@@ -54,6 +54,7 @@ export default class PeersInvite extends PolicyCommand {
       const shared = await inviteSeveral(client, cluster, terms);
       this.print(flags, shared, () => shared.ticket);
       say(`This ticket admits ${countText(shared.uses, "host")} until ${shared.expires_at}. Keep it secret.`);
+      noteIfPrivate(shared.ticket);
       say("On each host, pass it on standard input:  arctic join - < FILE");
       return say(`To withdraw it:  arctic peers delete ${shared.id}`);
     }
@@ -70,6 +71,7 @@ export default class PeersInvite extends PolicyCommand {
       throw error;
     });
     this.print(flags, { ...invited, network }, () => joinInstructions(invited, name));
+    noteIfPrivate(invited.ticket);
     if (network === undefined) return;
     say(`Its LAN is the network ${network.name}. The access rules apply to it as soon as the host has joined.`);
     if (name === undefined && flags["network-name"] === undefined)
