@@ -64,13 +64,17 @@ async function requests(processes: readonly BranchProcess[]) {
   return { failed, p99: times[Math.floor(times.length * 0.99)] ?? Number.NaN };
 }
 
+function causeRows(failed: readonly Outcome[]): Row[] {
+  const byCause = Map.groupBy(failed, ({ failure }) => failure);
+  return [...byCause].map(([cause, own]) => shown(`cause: ${cause}`, "", own.length));
+}
+
 /** Returns a row with the failed requests of each protocol, each followed by a row for each observed cause. */
 function failureRows(title: (protocol: Protocol) => string, failed: readonly Outcome[], { overflows }: Load): Row[] {
   const { TCP = [], UDP = [] } = Object.groupBy(failed, ({ protocol }) => protocol);
-  const byCause = Map.groupBy(TCP, ({ failure }) => failure);
   return [
     limited(title("TCP"), "", TCP.length, 0),
-    ...[...byCause].map(([cause, own]) => shown(`cause: ${cause}`, "", own.length)),
+    ...causeRows(TCP),
     limited(title("UDP"), "", UDP.length, 0),
     ...Object.entries(overflows)
       .filter(([, count]) => count > 0)
@@ -132,13 +136,11 @@ async function upgradeRows(star: Star, processes: readonly BranchProcess[]): Pro
   const before = await star.futileDials();
   await sleep(seconds * 1000);
   const dials = (await star.futileDials()) - before;
+  const unanswered = failed.filter(({ protocol }) => protocol === "TCP");
   return [
     limited("the hub's data plane is replaced: open connections that end", "", isOpen() ? 0 : 1, 0),
-    shown(
-      "the same: TCP requests without an answer within 5 s",
-      "",
-      failed.filter(({ protocol }) => protocol === "TCP").length,
-    ),
+    shown("the same: TCP requests without an answer within 5 s", "", unanswered.length),
+    ...causeRows(unanswered),
     shown(`the same: the hub's SYNs to branches in the next ${seconds} s`, "", dials),
   ];
 }
