@@ -21,7 +21,12 @@ const ROUTER = [
 const BESIDE = [{ is_uplink: false, has_router: true, addresses: ["10.2.0.5/24"] }];
 
 function notesOn(links: Gateway["links"], before: object, after: object): string[] {
-  const gateways = (name: PeerId) => ({ name, needsProxy: false, faults: [], links: name === "north" ? links : [] });
+  const gateways = (name: PeerId) => ({
+    name,
+    needsProxy: false,
+    faults: [],
+    links: north.peer_ids.includes(name) ? links : [],
+  });
   const found = effects({ subjects: subjectsIn(before) }, { subjects: subjectsIn(after) }, { now: 0, gateways });
   return (found.rerouted ?? []).flatMap(({ is_cut, text }) => (is_cut ? [] : text));
 }

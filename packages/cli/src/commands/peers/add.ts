@@ -5,9 +5,9 @@ import { clusterAt } from "../../config/config.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
-import { openEmptyHost } from "../../session/open-empty-host.ts";
 import { isEnded, warnOfNamesakes } from "../../session/pick.ts";
 import { savePeers } from "../../session/update-config.ts";
+import { openEmptyHost } from "../../ticket/open-empty-host.ts";
 import { say } from "../../view/output.ts";
 import { peerFields } from "../../view/peers.ts";
 

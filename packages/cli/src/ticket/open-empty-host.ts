@@ -3,8 +3,8 @@
 import type { Client } from "@arctic/client";
 import { observedState, readPolicy } from "../access/observe.ts";
 import { clusterAt } from "../config/config.ts";
-import { credentialsOf, openClient, pinned } from "./clients.ts";
-import { type Session, type SessionFlags, timeoutMsOf } from "./session.ts";
+import { credentialsOf, openClient, pinned } from "../session/clients.ts";
+import { type Session, type SessionFlags, timeoutMsOf } from "../session/session.ts";
 
 /** Returns true if the host at the address now accepts the answering peer. Any doubt leaves the host as it is. */
 export async function openEmptyHost(
