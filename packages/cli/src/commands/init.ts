@@ -109,7 +109,7 @@ export default class Init extends ClusterCommand {
       network,
     };
     this.print(flags, shown, () => `Cluster created. ${joinInstructions(invited)}`);
-    noteIfPrivate(ticket);
+    noteIfPrivate(ticket, flags);
     if (network !== undefined)
       say(
         `${network.cidr} is the network ${network.name}. To add a site with its LAN: arctic peers invite --name SITE --network CIDR. ` +

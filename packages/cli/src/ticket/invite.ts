@@ -4,6 +4,7 @@ import { isPublicAddress, publicStandIn } from "@arctic/planner";
 import { explainNoSharedTickets } from "../compat/old-agents.ts";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
+import { type GlobalFlags, outputFormat } from "../oclif/base-command.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { shellWord } from "../view/format.ts";
 import { say } from "../view/output.ts";
@@ -80,7 +81,9 @@ export function privateTicketText(addresses: readonly string[]): string | undefi
   );
 }
 
-export function noteIfPrivate(ticket: string): void {
+/** Says nothing to a program that asked for JSON or YAML, because it may read both outputs as one. */
+export function noteIfPrivate(ticket: string, flags: GlobalFlags): void {
+  if (outputFormat(flags) !== "table") return;
   const text = privateTicketText((sharedTicketFrom(ticket) ?? ticketFrom(ticket)).addresses);
   if (text !== undefined) say(text);
 }

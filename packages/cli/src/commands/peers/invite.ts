@@ -54,7 +54,7 @@ export default class PeersInvite extends PolicyCommand {
       const shared = await inviteSeveral(client, cluster, terms);
       this.print(flags, shared, () => shared.ticket);
       say(`This ticket admits ${countText(shared.uses, "host")} until ${shared.expires_at}. Keep it secret.`);
-      noteIfPrivate(shared.ticket);
+      noteIfPrivate(shared.ticket, flags);
       say("On each host, pass it on standard input:  arctic join - < FILE");
       return say(`To withdraw it:  arctic peers delete ${shared.id}`);
     }
@@ -71,7 +71,7 @@ export default class PeersInvite extends PolicyCommand {
       throw error;
     });
     this.print(flags, { ...invited, network }, () => joinInstructions(invited, name));
-    noteIfPrivate(invited.ticket);
+    noteIfPrivate(invited.ticket, flags);
     if (network === undefined) return;
     say(`Its LAN is the network ${network.name}. The access rules apply to it as soon as the host has joined.`);
     if (name === undefined && flags["network-name"] === undefined)
