@@ -179,3 +179,14 @@ test.each([
     expect(pair.interactiveWrites).toEqual(channels);
   },
 );
+
+test("both ends tell the tunnel's packets from the data of a connection", () => {
+  const pair = createPair({ channels: 2 });
+  const tunnel = pair.dialler.open({ type: "packets" });
+  tunnel.write(filled(100));
+  pair.run();
+  pair.open().exit.flow.write(filled(100));
+  pair.run();
+  expect(pair.tunnelOnlyWrites).toEqual([true, false]);
+  expect([1, 2].map((flowId) => pair.dialled.carriesTunnel(flowId))).toEqual([true, false]);
+});

@@ -72,6 +72,8 @@ export function createPair(options: PairOptions = {}) {
   const writes: { to: "dialler" | "dialled"; channel: number; bytes: Buffer }[] = [];
   /** The channel of each write that has counted as interactive. */
   const interactiveWrites: number[] = [];
+  /** For each write with data of flows, whether it had only the tunnel's packets. */
+  const tunnelOnlyWrites: boolean[] = [];
   const atExit: ReturnType<typeof record>[] = [];
   const common = {
     ...PATH,
@@ -91,7 +93,10 @@ export function createPair(options: PairOptions = {}) {
       get isReady() {
         return isReady;
       },
-      noteData: (_bytes, isInteractive) => void (isInteractive && interactiveWrites.push(at)),
+      noteData: (_bytes, isInteractive, isTunnelOnly) => {
+        if (isInteractive) interactiveWrites.push(at);
+        tunnelOnlyWrites.push(isTunnelOnly);
+      },
       write: (pieces, bytes) => {
         isReady = false;
         const whole = Buffer.concat(pieces);
@@ -127,7 +132,7 @@ export function createPair(options: PairOptions = {}) {
     if (exit === undefined) throw new Error("no flow came out");
     return { entry, exit };
   };
-  return { dialler, dialled, run, open, writes, interactiveWrites, memory };
+  return { dialler, dialled, run, open, writes, interactiveWrites, tunnelOnlyWrites, memory };
 }
 
 export function filled(length: number, start = 0): Buffer {
