@@ -5,9 +5,12 @@ import { addBystanders, bystandersIn, markPackets, type Outcomes, settingsIn } f
 import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 import { type ArcticJoin, arcticJoin, type Join, plainJoin, ROUTES } from "./joins.ts";
 import {
+  addRouterFirewall,
   configure,
   dialAtSecondary,
   type Gateway,
+  isOneArmed,
+  type Layout,
   makeSites,
   type Place,
   PYTHON,
@@ -30,7 +33,7 @@ import {
 export interface Scenario {
   readonly entry: ConfigurationName;
   readonly exit: ConfigurationName;
-  readonly layout: "gateways" | "one-armed" | "hub";
+  readonly layout: Layout;
   readonly routes: keyof typeof ROUTES;
   /** Whether the hosts are configured before the service exists, or after. */
   readonly configured: "before" | "after";
@@ -100,11 +103,16 @@ const MAY_END_CONNECTIONS: readonly Scenario["event"][] = ["exit-lan-down", "exi
 /** @param choose picks one of the values. */
 export function scenarioFrom(choose: <T>(values: readonly T[]) => T, names: readonly ConfigurationName[]): Scenario {
   const keysOf = <T extends object>(object: T) => Object.keys(object) as (keyof T)[];
-  const layout = choose(["gateways", "gateways", "one-armed", "hub"] as const);
+  const layout = choose(["gateways", "gateways", "one-armed", "hub", "beside-router"] as const);
   const routes = choose(keysOf(ROUTES));
   // A bridge would take the uplink away from the only interface. A static route correctly overrides a
   // service for all addresses.
-  const unfit = [...(layout === "one-armed" ? ["bridge", "proxmox"] : []), routes === "everything" ? "wide-route" : ""];
+  const unfit = [
+    ...(isOneArmed(layout) ? ["bridge", "proxmox"] : []),
+    // Only connection tracking remembers that a request came through the router.
+    layout === "beside-router" ? "notrack" : "",
+    routes === "everything" ? "wide-route" : "",
+  ];
   const scenario: Scenario = {
     entry: choose(names.filter((name) => !unfit.includes(name))),
     exit: choose(names),
@@ -127,7 +135,7 @@ export const scenarioText = (scenario: Scenario): string =>
 /** Returns the differences as human-readable text. */
 export async function compare(scenario: Scenario): Promise<string[]> {
   const path: Gateway[] = scenario.layout === "hub" ? ["entry", "hub", "exit"] : ["entry", "exit"];
-  const making = [makeSites(scenario.layout === "one-armed"), makeSites(scenario.layout === "one-armed")] as const;
+  const making = [makeSites(scenario.layout), makeSites(scenario.layout)] as const;
   let join: ArcticJoin | undefined;
   const cleanUp = async () => {
     join?.close();
@@ -135,6 +143,8 @@ export async function compare(scenario: Scenario): Promise<string[]> {
   };
   return withCleanup(cleanUp, async () => {
     const [plainSites, sites] = await Promise.all(making);
+    // Plain routes are asymmetric beside a router, so the reference has no firewall there.
+    if (scenario.layout === "beside-router") await addRouterFirewall(sites);
     const isTransparent = scenario.mode === "transparent";
     const isSecondary = scenario.dialled === "secondary";
     const [, wrongReplies] = isSecondary

@@ -58,7 +58,19 @@ const UNTRACKED: Scenario = {
   dialled: "primary",
 };
 
-const SCENARIOS = [...sampleOf(1, 4, names), LOST_ADDRESS, RELOADED_HELPER, UNTRACKED, SAME_ADDRESS];
+/** The router of the entry's LAN has a stateful firewall, and the entry a strict reverse path filter. */
+const BESIDE_ROUTER: Scenario = {
+  entry: "strict",
+  exit: "blank",
+  layout: "beside-router",
+  routes: "destination",
+  configured: "before",
+  event: "firewall-reload",
+  mode: "masquerading",
+  dialled: "primary",
+};
+
+const SCENARIOS = [...sampleOf(1, 3, names), BESIDE_ROUTER, LOST_ADDRESS, RELOADED_HELPER, UNTRACKED, SAME_ADDRESS];
 
 describeUnlessMissing(await missingForWorld(), "Arctic beside plain routing", () => {
   // `npm run compare -- --count 1 WORDS` repeats a scenario by the words of its title.

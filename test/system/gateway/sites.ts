@@ -37,11 +37,19 @@ const SERVER = fileURLToPath(new URL("./server.py", import.meta.url));
 export const shell = (sites: Sites, place: Place, script: string): Promise<string> =>
   sites.inside(place, "sh", "-ec", script);
 
-/** @param isOneArmed whether the entry has a single interface, and the client reaches the entry over the wire. */
-export async function makeSites(isOneArmed: boolean): Promise<Sites> {
+/**
+ * In the layouts `one-armed` and `beside-router`, the entry has a single interface, on the wire. In `beside-router`, the
+ * wire is also the router of the entry's LAN, and only that router has routes to the entry.
+ */
+export type Layout = "gateways" | "one-armed" | "beside-router" | "hub";
+
+export const isOneArmed = (layout: Layout): boolean => layout === "one-armed" || layout === "beside-router";
+
+export async function makeSites(layout: Layout): Promise<Sites> {
   const sites = await makeHosts(PLACES);
   try {
-    await wireUp(sites, isOneArmed);
+    await wireUp(sites, isOneArmed(layout));
+    if (layout === "beside-router") await addLanRouter(sites);
     await startServers(sites);
     return sites;
   } catch (error) {
@@ -109,6 +117,32 @@ async function wireUp(sites: Sites, isOneArmed: boolean): Promise<void> {
   await useCubic(sites, ["client", "guest", "server", "stranger"]);
 }
 
+async function addLanRouter(sites: Sites): Promise<void> {
+  await shell(
+    sites,
+    "wire",
+    `sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv4.conf.br0.send_redirects=0
+    ip address add 10.71.1.254/24 dev br0; ip address add fd71:1::fe/64 dev br0
+    ip route add ${FAR_NETWORKS[0]} via 10.71.1.1; ip route add ${FAR_NETWORKS[1]} via fd71:1::1`,
+  );
+  const useRouter = "ip route replace default via 10.71.1.254; ip route replace default via fd71:1::fe";
+  await shell(sites, "entry", useRouter);
+  await shell(sites, "client", `${useRouter}; sysctl -qw net.ipv6.conf.eth0.accept_redirects=0`);
+}
+
+/** Makes the LAN's router drop the connections to the other site of which it sees only one direction. */
+export async function addRouterFirewall(sites: Sites): Promise<void> {
+  const table = `table inet router {
+    chain passing {
+      type filter hook forward priority filter;
+      ip saddr 10.71.1.10 ip daddr ${FAR_NETWORKS[0]} ct state invalid drop
+      ip6 saddr fd71:1::10 ip6 daddr ${FAR_NETWORKS[1]} ct state invalid drop
+    }
+  }`;
+  await shell(sites, "wire", "sysctl -qew net.bridge.bridge-nf-call-iptables=0 net.bridge.bridge-nf-call-ip6tables=0");
+  await sites.inside("wire", "nft", "-f", await sites.file("router.nft", table));
+}
+
 async function startServers(sites: Sites): Promise<void> {
   await sites.file("page", "a page\n");
   const dnsmasq = ["-d", "-C", "/dev/null", "-R", "-h", "--address=/files.test/192.0.2.7", "--enable-tftp"];
@@ -158,7 +192,7 @@ export async function watchWire(sites: Sites): Promise<() => Promise<string[]>> 
   });
   const table = `table bridge watch {\ncounter clear {\n}\n${families.map(({ set }) => set).join("\n")}
     chain sent {\ntype filter hook prerouting priority 0;
-    ip saddr ${UPLINK.entry} ip daddr ${BRIDGED_TWIN} icmp type destination-unreachable return
+    ip saddr { ${UPLINK.entry}, 10.71.1.1 } ip daddr ${BRIDGED_TWIN} icmp type destination-unreachable return
     iifname != { "entry", "hub", "exit" } return\n${families.map(({ rules }) => rules).join("\n")}\n}\n}`;
   await sites.inside("wire", "nft", "-f", await sites.file("watch.nft", table));
   return async () => {

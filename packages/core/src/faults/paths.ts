@@ -29,6 +29,8 @@ export const PATH_FAULTS = {
     connection: ({ service, at, destination, peer_name }: Facts<"service" | "at" | "destination" | "peer_name">) =>
       `service ${service}: routing loop: at ${at}, a connection to ${destination} went to ${peer_name} and came back. ${LOOP_ADVICE}`,
   },
+  replies_lost: ({ machine, router, network }: Facts<"machine" | "router" | "network">) =>
+    `no reply from ${network} has returned, although ${machine} is present and got requests from other sites. Unless its own firewall drops them, its replies get lost at the router ${router}. To bypass the router: arctic networks update ${network} --masquerade`,
   uplink_unusable: {
     absent: () => "this host has no such interface; it is used when it appears",
     disabled: ({ link }: Facts<"link">) => `the interface is administratively down: ip link set ${link} up`,

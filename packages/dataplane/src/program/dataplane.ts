@@ -24,6 +24,7 @@ import { BulkYield } from "../paths/qos/bulk-yield.ts";
 import { LossRepair } from "../paths/repair/loss-repair.ts";
 import { hasWorkersInHostNamespace } from "../pegasus/workers/former-workers.ts";
 import type { GatewayReport, ProbedMachines } from "../plan/contract/gateway-report.ts";
+import { PLAN_LEVEL } from "../plan/contract/gateway-report.ts";
 import { type HostFault, hostFaultOf } from "../plan/contract/inspection.ts";
 import { hasTraffic, refusingAll } from "../plan/contract/legs.ts";
 import type {
@@ -254,7 +255,7 @@ export class Dataplane {
   gateway(twins: readonly ProbedMachines[]): GatewayReport {
     this.#twins.twins = twins;
     const exit_policy = this.#options.host.exitPolicy as GatewayReport["exit_policy"];
-    return { ...this.pegasus.exits.site, exit_policy, probed: this.#twins.probed };
+    return { ...this.pegasus.exits.site, exit_policy, probed: this.#twins.probed, plan_level: PLAN_LEVEL };
   }
 
   async devices({ private_key: key, preshared_keys, check_port }: DeviceRequest): Promise<DeviceReport> {

@@ -10,6 +10,7 @@ import { findConflicts, type HostState } from "../monitoring/diagnose/find-confl
 import { readForeignChains } from "../monitoring/diagnose/foreign-ruleset.ts";
 import { healthFindings, readHostHealth } from "../monitoring/diagnose/host-health.ts";
 import { KernelModules } from "../monitoring/diagnose/kernel-modules.ts";
+import { lostReplyFindings } from "../monitoring/diagnose/lost-replies.ts";
 import { connectionLoopFindings, packetLoopFindings } from "../monitoring/diagnose/routing-loops.ts";
 import { traceHere } from "../monitoring/diagnose/trace.ts";
 import { uplinkFindings, withUplinks } from "../monitoring/diagnose/uplink-findings.ts";
@@ -115,6 +116,7 @@ export async function inspectHost(
     ...modules.map(rendered),
     ...problems,
     ...loops.map(rendered),
+    ...(await lostReplyFindings(host.desired.routedLans, options)).map(rendered),
     ...health.map(rendered),
     ...uplinkFindings(options.uplinks?.observe()),
   ];

@@ -97,6 +97,7 @@ const ROWS = {
   forwarder_down: warning(ofHost),
   dns_loop: failing(ofHost),
   routing_loop: failing(ofHost),
+  replies_lost: warning(ofHost),
   table_nearly_full: failing(ofHost),
   client_over_share: warning(ofHost),
   module_missing: failing(ofHost),

@@ -8,4 +8,6 @@ export const EXCESS_FAULTS_TIMING = {
 export const OBSERVER_TIMING = {
   /** How long to cache the host's health, because reading it takes several files. */
   healthEveryMs: 30_000,
+  /** How long to cache the search for lost replies, which may run a program. */
+  repliesEveryMs: 3_000,
 };

@@ -64,13 +64,13 @@ export function changesBetween(wanted: DesiredObjects, observed: ObservedKernel)
     .filter(({ isOurs, kind, name }) => isOurs && kind !== "tun" && !wantedNames.has(name))
     .sort((a, b) => Number(a.lower === undefined) - Number(b.lower === undefined));
   const lost = new Set([...recreated, ...gone.map((link) => link.name)]);
-  // When an interface loses its last address, the kernel deletes all routes through it.
+  // When an interface loses its last address, the kernel deletes its routes and its neighbour entries.
   const readdressed = desired.links.filter(
     (link) => surplusAddresses(link, linksByName.get(link.name), desired.addresses).length > 0,
   );
   const unrouted = new Set([...lost, ...readdressed.map(nameOf)]);
   const routes = observed.routes.filter((route) => route.link === undefined || !unrouted.has(route.link));
-  const neighbours = observed.neighbours.filter((neighbour) => !lost.has(neighbour.link));
+  const neighbours = observed.neighbours.filter((neighbour) => !unrouted.has(neighbour.link));
   const missingRoutes = routesWithout(desired.routes, routes, isSameRoute);
   const missingNeighbours = without(desired.neighbours, neighbours, neighbourKey);
   const ofLinks = desired.links.map((link) => ({
@@ -209,10 +209,11 @@ function missingAddresses(
 ): string[] {
   return addresses
     .filter((address) => address.link === link.name && !kept?.addresses.some((own) => own.cidr === address.cidr))
-    .map(({ cidr, metric }) => {
+    .map(({ cidr, metric, hasNoRoute }) => {
       // No other host sees the addresses of a `given` interface, so duplicate address detection is unnecessary.
       const options = [
         ...(metric === undefined ? [] : [`metric ${metric}`]),
+        ...(hasNoRoute ? ["noprefixroute"] : []),
         ...(link.kind === "given" && cidr.includes(":") ? ["nodad"] : []),
         // Link scope keeps programs from choosing the address as their source.
         ...(cidr.startsWith("169.254.") ? ["scope link"] : []),

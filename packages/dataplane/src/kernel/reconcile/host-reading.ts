@@ -1,10 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { formatAddress } from "../../base/addresses/cidr.ts";
+import { readArpTable } from "../../base/linux/arp-table.ts";
 import { isStillOurs, type SysctlJournal, type Sysctls } from "../../base/linux/sysctl.ts";
 import { readUdpListeners } from "../../base/linux/udp-listeners.ts";
 import type { NetworkPlan } from "../../plan/contract/plan.ts";
 import { DNS_PORT } from "../../plan/contract/resolver.ts";
-import { disableIpv6Path, type HostInfo, uplinksOf } from "../../plan/desired/host-info.ts";
+import { disableIpv6Path, type HostInfo, type HostRoute, uplinksOf } from "../../plan/desired/host-info.ts";
 import { addressesOn, type HostLink } from "../../plan/desired/host-links.ts";
 import { usesDhcp } from "../../plan/desired/macvlan.ts";
 import {
@@ -28,6 +29,7 @@ export type HostReading = Pick<
   | "localRulePriorities"
   | "lacksDhcpClient"
   | "dnsListeners"
+  | "routerMacs"
   | "baseSysctl"
 >;
 
@@ -45,8 +47,17 @@ export async function readHost(
     localRulePriorities: foreign.localRulePriorities,
     lacksDhcpClient: plan.services.some(usesDhcp) && !(await hasDhcpClient(runner)),
     dnsListeners: plan.resolver && readUdpListeners(DNS_PORT),
+    routerMacs: routerMacsIn(foreign.routes),
     baseSysctl: await readBaseSysctls(sysctls, journal, links),
   };
+}
+
+function routerMacsIn(routes: readonly HostRoute[]): string[] {
+  const defaults = routes.filter(({ network }) => network.prefix === 0);
+  const entries = readArpTable().filter(({ address, link }) =>
+    defaults.some(({ gateways }) => gateways?.[link] === address),
+  );
+  return [...new Set(entries.map(({ mac }) => mac))].sort();
 }
 
 /** Whether other programs' interfaces or routes have changed since an earlier reading. */

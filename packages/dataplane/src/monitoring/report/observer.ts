@@ -4,17 +4,35 @@ import { type Finding, type HostFault, hostFaultOf } from "../../plan/contract/i
 import type { NetworkPlan, Observation } from "../../plan/contract/plan.ts";
 import { ConflictMonitor, type ConflictMonitorOptions } from "../diagnose/find-conflicts.ts";
 import { healthFindings, readHostHealth } from "../diagnose/host-health.ts";
+import { lostReplyFindings } from "../diagnose/lost-replies.ts";
 import { connectionLoopFindings, packetLoopFindings } from "../diagnose/routing-loops.ts";
 import { excessFaults, faultsFrom } from "./faults.ts";
 import { observationFrom } from "./observation.ts";
 import type { Observed, PegasusReport } from "./service-state.ts";
+
+/** Repeats a search only if its last result is older than `maxAgeMs`. */
+class CachedFindings {
+  readonly #maxAgeMs: number;
+  #last: { readonly atMs: number; readonly findings: Promise<Finding[]> } | undefined;
+
+  constructor(maxAgeMs: number) {
+    this.#maxAgeMs = maxAgeMs;
+  }
+
+  get(search: () => Promise<Finding[]>): Promise<Finding[]> {
+    if (this.#last === undefined || performance.now() - this.#last.atMs > this.#maxAgeMs)
+      this.#last = { atMs: performance.now(), findings: search() };
+    return this.#last.findings;
+  }
+}
 
 /** Turns the reports of the kernel and of Pegasus into the agent's view: the states of services, and the faults behind them. */
 export class Observer {
   readonly #options: ConflictMonitorOptions & HostAccess;
   readonly #conflicts: ConflictMonitor;
   #last: Observed | undefined;
-  #health: { readonly atMs: number; readonly findings: Promise<Finding[]> } | undefined;
+  readonly #health = new CachedFindings(OBSERVER_TIMING.healthEveryMs);
+  readonly #replies = new CachedFindings(OBSERVER_TIMING.repliesEveryMs);
 
   constructor(options: ConflictMonitorOptions & HostAccess) {
     this.#options = options;
@@ -41,18 +59,21 @@ export class Observer {
         ? connectionLoopFindings(last.plan, last.pegasus.counters.services, last.now)
         : [];
     const excessClients = last.pegasus.type === "running" ? last.pegasus.counters.excessClients : undefined;
-    const others = [...loops, ...(await this.#healthFindings()), ...excessFaults(excessClients ?? [], last.now)];
+    const replies = await this.#replies.get(() => lostReplyFindings(last.kernel.desired.routedLans, this.#options));
+    const others = [
+      ...loops,
+      ...replies,
+      ...(await this.#healthFindings()),
+      ...excessFaults(excessClients ?? [], last.now),
+    ];
     return [...faultsFrom(last), ...others.map((found) => hostFaultOf(found))];
   }
 
   #healthFindings(): Promise<Finding[]> {
     const { setCounters, sysctls, state } = this.#options;
-    const read = async () => [
+    return this.#health.get(async () => [
       ...packetLoopFindings(setCounters),
       ...healthFindings(await readHostHealth(sysctls, state.path)),
-    ];
-    if (this.#health === undefined || performance.now() - this.#health.atMs > OBSERVER_TIMING.healthEveryMs)
-      this.#health = { atMs: performance.now(), findings: read() };
-    return this.#health.findings;
+    ]);
   }
 }

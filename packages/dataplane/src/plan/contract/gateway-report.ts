@@ -25,6 +25,12 @@ export const gatewayRequestSchema = z.strictObject({ twins: z.array(probedSchema
 export const NETWORK_FAULTS = ["no_route", "no_namespace", "link_down", "twin_reaches_more"] as const;
 export type NetworkFaultCode = (typeof NETWORK_FAULTS)[number];
 
+/**
+ * What a data plane accepts in a plan. Each level includes the lower ones.
+ * - 1: `own_addresses`.
+ */
+export const PLAN_LEVEL = 1;
+
 export const gatewayReportSchema = z.object({
   /**
    * The host's interfaces. Each address includes its prefix length. An uplink has a default route, and no address in
@@ -65,6 +71,8 @@ export const gatewayReportSchema = z.object({
     }),
   ),
   probed: probedSchema,
+  /** The gateway's {@link PLAN_LEVEL}. Absent before 0.8. */
+  plan_level: z.int().optional(),
 });
 export type GatewayReport = z.infer<typeof gatewayReportSchema>;
 

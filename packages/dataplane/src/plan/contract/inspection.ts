@@ -71,6 +71,7 @@ export const FAULT_CODES = [
   "no_bbr",
   "peer_behind_vpn",
   "routing_loop",
+  "replies_lost",
   "devices_failed",
   "device_port_closed",
   "table_nearly_full",

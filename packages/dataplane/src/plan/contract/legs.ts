@@ -80,7 +80,7 @@ export function rulesOf({ access }: Pick<NetworkPlan, "access">, opensHost?: tru
 
 /** Whether the host has to carry or to refuse any traffic. */
 export function hasTraffic({ services, access, resolver }: NetworkPlan): boolean {
-  const servesOwnSite = access?.devices !== undefined || resolver !== undefined;
+  const servesOwnSite = (access?.devices ?? access?.own_addresses ?? resolver) !== undefined;
   return services.length > 0 || (access?.captured.length ?? 0) > 0 || servesOwnSite;
 }
 

@@ -148,6 +148,11 @@ const planAccess = z.strictObject({
       twin_addresses: z.array(address).optional(),
     }),
   ),
+  /**
+   * The addresses that this host assigns to itself. Each is also one of its `networks`. The prefix length is that of the
+   * devices' subnet around the address, or 32.
+   */
+  own_addresses: z.array(z.cidrv4()).optional(),
   /** The real address ranges of other sites' mapped networks. */
   unmapped: z.array(cidr).optional(),
   devices: planDevices.optional(),

@@ -133,6 +133,8 @@ export interface DesiredAddress {
   readonly cidr: string;
   /** The metric of the connected route. It is higher than the parent interface's metric. */
   readonly metric?: number;
+  /** Whether the kernel must not add the connected route. */
+  readonly hasNoRoute?: boolean;
   readonly owner: string;
 }
 

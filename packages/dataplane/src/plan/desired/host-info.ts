@@ -78,6 +78,8 @@ export interface HostInfo {
   readonly uplinks?: readonly string[] | undefined;
   /** The addresses at which other programs have UDP port 53. Read only if the plan has a resolver. */
   readonly dnsListeners?: readonly IpAddress[] | undefined;
+  /** The MAC addresses of the next hops of the IPv4 default routes, as far as the kernel knows them. */
+  readonly routerMacs?: readonly string[] | undefined;
   /** Reads a setting below /proc/sys as it would be without the data plane. Undefined if this kernel has no such setting. */
   baseSysctl(path: string): string | undefined;
 }

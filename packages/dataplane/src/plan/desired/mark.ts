@@ -57,6 +57,8 @@ export const peerTag = (peerIndex: number): string => `0:${peerMark(peerIndex).t
 export const HOST_MARK_MASK = 0xfff00000;
 
 export const HOST_MARK = {
+  /** Routes a reply through the LAN's router. */
+  router: 0x00b00000,
   /** Lets the packet use the routes to devices. The mark proves that the chains that enforce the rules exist. */
   device: 0x00c00000,
   /**
@@ -72,6 +74,10 @@ export const HOST_MARK = {
 
 /** Bits of conntrack's 128 labels. Entries outlive an upgrade, so a bit keeps its meaning. */
 export const LABEL = {
+  /** The connection's first packet came through the LAN's router. */
+  viaRouter: 117,
+  /** A later packet of such a connection came directly from the client. */
+  pastRouter: 118,
   /** Source NAT has given the connection the host's address in a LAN. */
   lanSource: 119,
   /** The connection came out of the veth, so its replies go back there. */

@@ -34,6 +34,8 @@ export const RULE_PRIORITY = { tproxy: 1, plain: 1, tunnel: 2 } as const;
 /** The metric of the `unreachable` routes that back up Arctic's routes. */
 export const LAST_RESORT_METRIC = 4_000_000;
 
+/** On the host: leads into each LAN through that LAN's router. */
+export const ROUTER_TABLE = 60_994;
 /** In the inner namespace: leads into plain WireGuard. */
 export const PLAIN_TABLE = 60_995;
 /** On the host: leads into the veth. */

@@ -16,7 +16,7 @@ import { DEVICE_LINK } from "./names.ts";
 /** Determines which of the host's interfaces lead into its site, and which lead out of it. */
 
 type Host = Pick<HostInfo, "links" | "routes">;
-type Networks = Pick<RouteTable, "networks">;
+type Networks = Pick<RouteTable, "networks"> & Partial<Pick<RouteTable, "access">>;
 
 /**
  * The interfaces that have a default route, and no address in any of the host's own networks. A one-armed host has
@@ -49,7 +49,9 @@ export function unroutedNetworks(table: Networks, host: Host): Cidr[] {
       const isUsable = selectors?.length !== 0 && (network.prefix > 0 || links.some((link) => !outward.has(link)));
       return isUsable && contains(network, real);
     });
-  return hasLan ? table.networks.map(({ real }) => real).filter((real) => !isRouted(real)) : [];
+  const isAssigned = (real: Cidr): boolean =>
+    table.access?.own_addresses?.some((cidr) => cidr.replace(/\/.*/, "/32") === formatCidr(real)) === true;
+  return hasLan ? table.networks.map(({ real }) => real).filter((real) => !isRouted(real) && !isAssigned(real)) : [];
 }
 
 /** Describes the host's site: its interfaces, its LANs and its addresses for port forwards. Pure. */

@@ -7,7 +7,7 @@ import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import { RESOLVER_PORT, TRANSLATOR_PORT } from "../contract/resolver.ts";
 import type { RouteTable } from "../contract/route-table.ts";
-import { type DesiredKernel, type DesiredObjects, merged } from "../desired/desired.ts";
+import { type DesiredAddress, type DesiredKernel, type DesiredObjects, merged } from "../desired/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../desired/desired-from-plan.ts";
 import { destinationsOf, exitNetworksFrom, expectedRoutesOf, lossesOf } from "../desired/exit-networks.ts";
 import { disableIpv6Path, familiesOf, type HostConfig, type HostInfo, type HostRoute } from "../desired/host-info.ts";
@@ -17,6 +17,7 @@ import {
   ALIAS_PREFIX,
   CONNTRACK_ACCOUNTING,
   CONNTRACK_EVENTS,
+  DEVICE_LINK,
   RESERVED_PORTS,
   TCP_MIGRATION,
   TCP_MTU_PROBING,
@@ -32,9 +33,11 @@ import { type Captures, capturesFrom } from "./routing/captures.ts";
 import { deviceObjects, withDeviceRoutes } from "./routing/devices.ts";
 import { forwardingFrom } from "./routing/forwarding.ts";
 import { hostRouting } from "./routing/host-routing.ts";
+import { lanRoutersOf } from "./routing/lan-routers.ts";
 import { withReservedPorts } from "./routing/reserved-ports.ts";
 import { type ResolverAddresses, resolverAddresses } from "./routing/resolver-addresses.ts";
 import { hostTable, keptTable, needsReturnPath, relayTable } from "./ruleset/host-table.ts";
+import { type RoutedLan, routedLansOf } from "./ruleset/lan-routers.ts";
 import { uplinkRouting } from "./uplink-routing.ts";
 
 /** The complete kernel state for a plan, in the host's namespace and in the inner namespace. */
@@ -53,6 +56,8 @@ export interface DesiredState extends Pick<DesiredKernel, "tunnel" | "limits" | 
   readonly expectedRoutes: readonly HostRoute[];
   readonly routes: RouteTable;
   readonly site: SiteReport;
+  /** The LANs whose servers need a route back to this host in their router. */
+  readonly routedLans: readonly RoutedLan[];
   /** Undefined if the plan has no resolver. */
   readonly resolver: ResolverAddresses | undefined;
   /** Why this host cannot serve a network, by the network's real address range. */
@@ -107,8 +112,10 @@ function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfi
   const lasting = reported.filter(({ code }) => code !== "no_route");
   const facts = hostFactsOf({ ...site, faults: lasting, exit_policy: config.exitPolicy });
   const resolver = plan.resolver && resolverAddresses(routes, hostInfo, plan.resolver.former_lans, config.dnsLans);
+  const routers = lanRoutersOf(routes, hostInfo);
   const shared = {
     resolver,
+    routedLans: routedLansOf(routes, routers),
     tunnel: kernel.tunnel,
     limits: kernel.limits,
     markByService: kernel.markByService,
@@ -155,12 +162,14 @@ function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfi
       openedLinks,
       hasExits,
       hasDevices,
+      routers,
       hasHostRules: Boolean(routes.hostRules?.length),
       hostInfo,
       config,
       families,
     }),
     hasDevices ? deviceObjects(routes, hostInfo) : {},
+    { addresses: ownAddressObjects(routes, hasDevices) },
     uplinks,
     kernel.interfaces,
     { sysctls: [...sysctls, ...hostSysctls(plan, captures, hostInfo, config)] },
@@ -177,6 +186,8 @@ function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfi
     lans: lansOf(plan, hostInfo),
     hasExits,
     hasDevices,
+    routers,
+    routedLans: shared.routedLans,
     resolver,
     hostInfo,
     config,
@@ -214,7 +225,7 @@ function usedFamilies({ services, access }: NetworkPlan, hostInfo: HostInfo): (4
     ]),
   );
   for (const { dest_cidr } of access?.captured ?? []) used.add(familyOf(dest_cidr));
-  if (access?.devices !== undefined) used.add(4);
+  if (access?.devices !== undefined || access?.own_addresses !== undefined) used.add(4);
   return familiesOf(hostInfo).filter((family) => used.has(family));
 }
 
@@ -244,6 +255,17 @@ function hostEnd(
       ...links.map((link) => setting(`net/ipv4/conf/${link}/rp_filter`, hasRpFilter ? "2" : "0")),
     ],
   };
+}
+
+/**
+ * The gateway's own addresses. The kernel prefers an address of the outgoing interface as a source, so both of Arctic's
+ * interfaces have them. Towards devices they keep their prefix length, by which a resolver may recognise its neighbours.
+ */
+function ownAddressObjects({ access }: RouteTable, hasDevices: boolean): DesiredAddress[] {
+  return (access?.own_addresses ?? []).flatMap((cidr) => [
+    { link: VETH.host.name, cidr: cidr.replace(/\/.*/, "/32"), owner: "host" },
+    ...(hasDevices ? [{ link: DEVICE_LINK, cidr, hasNoRoute: true, owner: "devices" }] : []),
+  ]);
 }
 
 /** The host-wide sysctls. */

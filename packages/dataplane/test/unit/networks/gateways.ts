@@ -14,6 +14,8 @@ export interface Gateway {
   readonly plan: NetworkPlan;
   readonly links: readonly HostLink[];
   readonly config?: Partial<HostConfig>;
+  /** The next hop of a default route through `lan0`. */
+  readonly router?: string;
 }
 
 const LAN = "10.1.0.0/24";
@@ -130,6 +132,11 @@ const devicesAndMapping: NetworkPlan = {
   device_endpoints: [{ address: "198.51.100.7", port: 51_830 }],
 };
 
+const withOwnAddress = gatewayPlan(
+  { cidr: LAN },
+  { networks: [{ cidr: LAN }, { cidr: "10.213.0.1/32" }], own_addresses: ["10.213.0.1/32"] },
+);
+
 const hub = plan([
   service(OUT, "entry", { routes: [{ route_id: 1, priority: 0, source_cidr: "10.3.0.0/24", dest_cidr: FAR }] }),
   service(IN, "exit", {
@@ -186,15 +193,19 @@ export const GATEWAYS = {
       link("eth2", [], { master: "blue" }),
     ],
   },
+  "beside-router": { plan: withOwnAddress, links: [link("lan0", ["10.1.0.5/24"])], router: "10.1.0.1" },
   "without-namespace": { plan: simple, links: LINKS, config: { hasInnerNamespace: false } },
 } satisfies Record<string, Gateway>;
 
-/** The gateway forwards by itself, and its default route leads through `wan0`. */
-export function stateOfGateway({ plan: of, links, config }: Gateway): DesiredState {
+/** The gateway forwards by itself, and its default route leads through `wan0` unless it has a `router`. */
+export function stateOfGateway({ plan: of, links, config, router }: Gateway): DesiredState {
   const addresses = links.flatMap((one) => one.addresses.map(({ cidr }) => cidr.slice(0, cidr.indexOf("/"))));
   const host = hostInfoFor(of, {
     links,
-    routes: [...routesOf(links), route("0.0.0.0/0", "wan0")],
+    routes: [
+      ...routesOf(links),
+      router ? { ...route("0.0.0.0/0", "lan0"), gateways: { lan0: router } } : route("0.0.0.0/0", "wan0"),
+    ],
     localNetworks: addresses.map((address) => `${address}/${address.includes(":") ? 128 : 32}`),
     baseSysctl: (path) => (path.endsWith("/forwarding") ? "1" : "0"),
   });

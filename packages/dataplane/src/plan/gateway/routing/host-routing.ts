@@ -16,12 +16,14 @@ import {
   DEVICE_TABLES,
   LAST_RESORT_METRIC,
   nextHopTable,
+  ROUTER_TABLE,
   serviceTable,
   VETH_TABLE,
 } from "../../desired/names.ts";
 import { innerCidr, innerMacOf, VETH, VETH_GATEWAY } from "../../desired/veth.ts";
 import type { CapturedRoute, Captures, RivalRoute } from "./captures.ts";
 import type { OpenedLinks } from "./forwarding.ts";
+import type { LanRouter } from "./lan-routers.ts";
 
 /**
  * The host's routing rules and tables that lead into the veth. Each source network has a table of its destinations. A
@@ -36,6 +38,7 @@ export interface RoutingInput {
   readonly hasExits: boolean;
   readonly hasDevices: boolean;
   readonly hasHostRules: boolean;
+  readonly routers: readonly LanRouter[];
   readonly hostInfo: HostInfo;
   readonly config: HostConfig;
   /** The families that services use. */
@@ -83,6 +86,7 @@ export function hostRouting(input: RoutingInput): Pick<DesiredObjects, "routes" 
       fixedParts(family, rule, input),
       networkParts(family, rule, input),
       interfaceParts(family, rule, input),
+      routerParts(family, rule, input),
       ...ofDevices,
     ];
   });
@@ -161,6 +165,30 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
       ...openedLinks[family].map((inLink) => afterLocal(rule("closed", { inLink }, "blackhole"), hostInfo)),
       // The kernel sends an ICMP error only if it has a route to the client, which an exit without a default route lacks.
       ...(hasExits ? [{ ...rule("end", { ...own, protocol: "icmp" }, VETH_TABLE), priority: LAST_PRIORITY }] : []),
+    ],
+  };
+}
+
+/**
+ * Routes marked replies through the LAN's router, or directly while that route is missing. A reverse path filter looks up
+ * a reply's source with the same mark, so the mark also leads to the devices and into the veth.
+ */
+function routerParts(family: 4 | 6, rule: MakeRule, { routers, hasDevices }: RoutingInput): Parts {
+  const own = routers.filter(({ subnet }) => subnet.family === family);
+  if (own.length === 0) return { routes: [], rules: [] };
+  const marked = { mark: HOST_MARK.router, mask: HOST_MARK_MASK };
+  const inTable = { family, table: ROUTER_TABLE, owner };
+  return {
+    routes: [
+      ...own.flatMap(({ link, subnet, address }): DesiredRoute[] => [
+        { ...inTable, type: "unicast", destination: formatCidr(subnet), gateway: address, link },
+        { ...inTable, type: "throw", destination: formatCidr(subnet), metric: LAST_RESORT_METRIC },
+      ]),
+      ...intoVeth(family, ROUTER_TABLE, "default"),
+    ],
+    rules: [
+      ...(hasDevices && family === 4 ? [rule("hairpin", marked, DEVICE_TABLES.open)] : []),
+      rule("marked", marked, ROUTER_TABLE),
     ],
   };
 }

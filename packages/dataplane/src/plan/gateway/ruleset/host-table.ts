@@ -7,17 +7,19 @@ import { joinedParts, type TableParts } from "../../nftables/nft.ts";
 import { TAKE_OPEN_CONNECTIONS } from "../../nftables/pegasus-chains.ts";
 import { replacedUdpTimeout, udpTimeoutParts } from "../../nftables/udp-timeouts.ts";
 import type { Captures } from "../routing/captures.ts";
+import type { LanRouter } from "../routing/lan-routers.ts";
 import type { ResolverAddresses } from "../routing/resolver-addresses.ts";
 import { lookupsFrom } from "../routing/route-lookups.ts";
 import { DEVICE_GUARD, deviceParts } from "./devices.ts";
 import { errorSourceChains } from "./error-sources.ts";
 import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
+import { lanRouterParts, type RoutedLan } from "./lan-routers.ts";
 import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
 import { lanMasqueradeStep, ownAddresses, ownNetworkParts } from "./own-networks.ts";
 import { refusedDatagramParts } from "./refused-datagrams.ts";
 import { RESOLVER_GUARD, resolverParts } from "./resolver.ts";
 import { RETURN_PATH } from "./return-path.ts";
-import { replyGuard, untrackedReturnParts } from "./service-replies.ts";
+import { hostClientStep, replyGuard, untrackedReturnParts } from "./service-replies.ts";
 import { bystanderExemptions, type Exemptions, step, withStages } from "./stages.ts";
 import { stunSteps, tunnelFragmentParts } from "./tunnel-port.ts";
 import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
@@ -36,6 +38,8 @@ export interface HostRuleset extends Omit<ForwardChecks, "routes"> {
   readonly inner: Ruleset;
   readonly captures: Captures;
   readonly hasExits: boolean;
+  readonly routers: readonly LanRouter[];
+  readonly routedLans: readonly RoutedLan[];
   readonly resolver: ResolverAddresses | undefined;
   readonly hostInfo: HostInfo;
   readonly config: HostConfig;
@@ -54,6 +58,8 @@ export function hostTable(ruleset: HostRuleset): TableParts {
     { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
     { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table, routes), ...deviceTunnelSteps(captures)] },
     RETURN_PATH,
+    { sets: [], chains: hostClientStep(table, captures) },
+    lanRouterParts(ruleset.routers, ruleset.routedLans, hostInfo),
     vethTrafficParts(captures, lookups, ruleset.serviceLinks),
     forwardCheckParts({ ...ruleset, routes }),
     { sets: [], chains: errorSourceChains({ captures, devices, logGroup: config.errorLogGroup }) },

@@ -1,5 +1,5 @@
 import { HOST_MARK, HOST_MARK_MASK, LABEL, markText, VETH_ZONE } from "../../desired/mark.ts";
-import { INNER_ADDRESS, VETH } from "../../desired/veth.ts";
+import { VETH } from "../../desired/veth.ts";
 import type { TableParts } from "../../nftables/nft.ts";
 import {
   type Chain,
@@ -92,14 +92,6 @@ const CHAINS: readonly Chain[] = [
     // exception: their two legs need different addresses.
     `oifname ${VETH_NAME} meta l4proto { tcp, udp, icmp, ${ICMPV6} } return`,
     `ct label ${LABEL.masqueraded} masquerade`,
-  ]),
-  // Translate the source, because a server on the host needs a route to its client, and the host may have no route to
-  // the real address.
-  step("veth_to_host", [
-    ...FAMILIES.map(
-      (family) =>
-        `ct label ${LABEL.masqueraded} meta l4proto tcp snat ${FAMILY[family].ip} to ${INNER_ADDRESS[family]}`,
-    ),
   ]),
 ];
 

@@ -3,8 +3,8 @@ import { type Cidr, formatCidr, parseCidr } from "../../../base/addresses/cidr.t
 import type { Leg } from "../../contract/legs.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import { type HostRoute, uplinksOf } from "../../desired/host-info.ts";
-import { HOST_MARK } from "../../desired/mark.ts";
-import { VETH } from "../../desired/veth.ts";
+import { HOST_MARK, LABEL } from "../../desired/mark.ts";
+import { INNER_ADDRESS, VETH } from "../../desired/veth.ts";
 import type { TableParts } from "../../nftables/nft.ts";
 import { addressIn, type Chain, expiring, FAMILIES, FAMILY, setOf } from "../../nftables/nft-objects.ts";
 import type { Captures } from "../routing/captures.ts";
@@ -141,3 +141,17 @@ const sideOf = (side: "saddr" | "daddr", network: Cidr | undefined): string[] =>
   network === undefined ? [] : [`${FAMILY[network.family].ip} ${side} ${formatCidr(network)}`];
 
 const dropping = (matches: readonly string[]): string[] => [...new Set(matches)].map((match) => `${match} drop`);
+
+/**
+ * Translates the source of a service's masqueraded TCP to the host's own programs. Such a program needs a route to its
+ * client, which the host has only for the networks of other sites.
+ */
+export function hostClientStep({ serviceExits }: RouteTable, { foreign }: Captures): Chain[] {
+  const networks = addressIn("saddr", foreign).map((match) => `${match} return`);
+  const translations = FAMILIES.map(
+    (family) => `ct label ${LABEL.masqueraded} meta l4proto tcp snat ${FAMILY[family].ip} to ${INNER_ADDRESS[family]}`,
+  );
+  return serviceExits.every((leg) => leg.fullyTransparent)
+    ? []
+    : [step("veth_to_host", [...networks, ...translations])];
+}
