@@ -98,7 +98,7 @@ export {
 } from "./access/sign-in/delegation.ts";
 export type { EnrolledDevice, Person } from "./access/sign-in/enrolments.ts";
 export { type GatewayAddress, hostsIn, partsOf, type Selection, type Site } from "./access/sites.ts";
-export { ALL, type Approval, isMappable, MOST, type Network, type Rule } from "./access/values.ts";
+export { ALL, type Approval, isMappable, isOwnAddress, MOST, type Network, type Rule } from "./access/values.ts";
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";
 export {

@@ -33,6 +33,8 @@ export interface DataplaneCapabilities {
   readonly knowsHostRules?: boolean;
   /** Since 0.7. The data plane takes the port and the preshared keys of an imported server. */
   readonly canImport?: boolean;
+  /** From 0.8 on, abilities are numbered: see the data plane's `PLAN_LEVEL`. */
+  readonly planLevel?: number;
 }
 
 /** The data plane's answers so far. */
@@ -54,6 +56,7 @@ export function capabilitiesOfDataplane({ gateway, devices }: DataplaneAnswers):
     remembersHandshakes: devices?.history !== undefined,
     expiresMatches: devices?.expires_matches === true,
     knowsHostRules: gateway !== "unsupported" && gateway?.exit_policy.hostRules !== undefined,
+    planLevel: gateway === "unsupported" ? 0 : (gateway?.plan_level ?? 0),
     canImport: devices?.can_import === true,
     hasResolver: devices?.has_resolver === true,
   };
@@ -83,6 +86,7 @@ export function maskedLossOf(repair: PathRepair | undefined): number | undefined
 /** Returns the plan without the fields that the data plane would refuse. */
 export function supportedPlan(wanted: NetworkPlan, capabilities: DataplaneCapabilities): NetworkPlan {
   let plan = wanted;
+  if ((capabilities.planLevel ?? 0) < 1) plan = withoutOwnAddresses(plan);
   if (!capabilities.knowsHostRules) plan = withoutHostRules(plan);
   if (!capabilities.knowsHostRules) plan = withBasicResolver(plan);
   if (!capabilities.hasResolver) plan = withoutResolver(plan);
@@ -98,6 +102,12 @@ export function faultsOfUnsupported({ resolver }: NetworkPlan, { hasResolver }: 
   if (resolver === undefined || hasResolver) return [];
   const found = fault("resolver_failed", { cause: "dataplane_outdated" });
   return [{ ...found, detail: faultText(found) }];
+}
+
+function withoutOwnAddresses(plan: NetworkPlan): NetworkPlan {
+  if (plan.access?.own_addresses === undefined) return plan;
+  const { own_addresses: _, ...access } = plan.access;
+  return { ...plan, access };
 }
 
 function withoutResolver({ resolver: _, ...plan }: NetworkPlan): NetworkPlan {

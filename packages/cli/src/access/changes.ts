@@ -24,6 +24,11 @@ export function pickNamed<T extends { readonly name: string }>(
   });
 }
 
+/** Like {@link pickNamed}, but the text may also be the addresses by which other sites know the network. */
+export function pickNetwork(all: readonly Network[], text: string): Network {
+  return all.find(({ cidr, as = cidr }) => as === text) ?? pickNamed("network", all, text);
+}
+
 /**
  * Calls the client's `putRule`. Throws an explanatory Failure if the agent is too old for rules that bypass the proxy.
  */

@@ -1,4 +1,4 @@
-import { ApiError, type Client, type PolicyChange } from "@arctic/client";
+import { ApiError, type ChangeEffects, type Client, type PolicyChange } from "@arctic/client";
 import { confirm } from "../host/prompt.ts";
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
@@ -24,11 +24,7 @@ export abstract class PolicyCommand extends ClusterCommand {
     flags: GlobalFlags & { readonly "dry-run": boolean },
     { question, reissued }: PreviewOptions = {},
   ): Promise<boolean> {
-    const found = await effectsOf(client, changes).catch((error: unknown) => {
-      // The change itself is refused for the same reason, in the words of its own route.
-      if (flags["dry-run"] || !(error instanceof ApiError)) throw error;
-      return undefined;
-    });
+    const found = await this.effectsUnlessRefused(client, changes, flags);
     const effects = found && {
       ...found,
       outdated_files: found.outdated_files.filter(({ device }) => device !== reissued),
@@ -43,5 +39,17 @@ export abstract class PolicyCommand extends ClusterCommand {
     else if (process.stdin.isTTY && effects !== undefined && cutsUnnamed(changes, effects))
       await confirm("Continue?", flags);
     return true;
+  }
+
+  /** Outside a dry run, a refusal is left to the change itself, which is refused in the words of its own route. */
+  protected effectsUnlessRefused(
+    client: Client,
+    changes: readonly PolicyChange[],
+    flags: { readonly "dry-run": boolean },
+  ): Promise<ChangeEffects | undefined> {
+    return effectsOf(client, changes).catch((error: unknown) => {
+      if (flags["dry-run"] || !(error instanceof ApiError)) throw error;
+      return undefined;
+    });
   }
 }

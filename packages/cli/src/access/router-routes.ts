@@ -26,7 +26,7 @@ export async function routerRoutesOf(
 }
 
 export function routerRoutesText(routes: readonly RouterRoute[]): string {
-  const head = "The LAN's router needs these routes, and must exempt their traffic from a stateful firewall:";
+  const head = "The LAN's router needs these routes:";
   return [head, ...routes.map(({ cidr, via }) => `  ${cidr} via ${via}`)].join("\n");
 }
 

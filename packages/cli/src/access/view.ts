@@ -63,7 +63,9 @@ export function rulesTable(rules: readonly Rule[], paint: Paint): string {
 export function networkText(network: Network, peers: readonly Peer[]): string {
   const { cidr, as, groups, masquerade } = network;
   return [
-    `${cidr}${as === undefined ? "" : ` as ${as}`} behind ${gatewaysText(network, peers)}`,
+    network.own_address
+      ? `${cidr.replace("/32", "")}, the own address of ${gatewaysText(network, peers)}`
+      : `${cidr}${as === undefined ? "" : ` as ${as}`} behind ${gatewaysText(network, peers)}`,
     ...(groups.length === 0 ? [] : [`in the ${groups.length === 1 ? "group" : "groups"} ${groups.join(", ")}`]),
     ...(masquerade ? ["masqueraded"] : []),
   ].join(", ");

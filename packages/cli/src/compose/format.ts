@@ -53,6 +53,8 @@ const FIELD_ORDER = [
   "group",
   "groups",
   "masquerade",
+  "own_address",
+  "own_prefix_length",
   "from",
   "to",
   "reverse",

@@ -31,15 +31,33 @@ export const networkInputSchema = z.strictObject({
   groups: z.array(policyName).max(MOST.groups).optional(),
   /** Whether the network's servers see the gateway's address instead of the client's. */
   masquerade: yesOrNo.optional(),
+  /** Whether `cidr` is a single IPv4 address that the one gateway assigns to itself. */
+  own_address: yesOrNo.optional(),
+  /** The prefix length of that address on the gateway's interface for devices. Default: 32. */
+  own_prefix_length: z.int().min(8).max(32).optional(),
   description: policyDescription,
 } satisfies SchemasFor<typeof POLICY_FIELDS.network & { name: string }>);
 export type NetworkInput = z.infer<typeof networkInputSchema>;
 
 /** Returns the network that a request describes, without its name. */
 export function valueOfNetwork(input: NetworkInput) {
-  const { as, peer_ids, groups = [], masquerade = false, ...rest } = fieldsOf(POLICY_FIELDS.network, input);
+  const {
+    as,
+    peer_ids,
+    groups = [],
+    masquerade = false,
+    own_address,
+    ...rest
+  } = fieldsOf(POLICY_FIELDS.network, input);
   const mapped = as === undefined || as === rest.cidr ? {} : { as };
-  return { ...rest, ...mapped, peer_ids: unique(peer_ids), groups: unique(groups), masquerade };
+  return {
+    ...rest,
+    ...mapped,
+    ...(own_address && { own_address }),
+    peer_ids: unique(peer_ids),
+    groups: unique(groups),
+    masquerade,
+  };
 }
 
 const networkSchema = z.object({
@@ -51,6 +69,8 @@ const networkSchema = z.object({
   peer_ids: z.array(peerId),
   groups: z.array(z.string()),
   masquerade: z.boolean(),
+  own_address: z.boolean().optional(),
+  own_prefix_length: z.int().optional(),
   description: z.string().optional(),
   ...changed,
   /**

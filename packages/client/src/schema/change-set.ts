@@ -116,7 +116,17 @@ const effectsSchema = z.object({
   /** The gateways that are too old for a rule, and would refuse its traffic. */
   refusing_gateways: z.array(z.object({ gateway: z.string(), rule: z.string(), reason: z.string() })),
   /** A sentence for each route of another program that gains or loses traffic, for each gateway that becomes unreachable, and for the routes that a LAN's router needs. */
-  rerouted: z.array(z.object({ gateway: z.string(), text: z.string(), is_cut: z.boolean() })).optional(),
+  rerouted: z
+    .array(
+      z.object({
+        gateway: z.string(),
+        text: z.string(),
+        is_cut: z.boolean(),
+        /** Present if the sentence offers to masquerade this network. */
+        masquerade: z.string().optional(),
+      }),
+    )
+    .optional(),
   /** Present if a list was cut off. */
   is_truncated: z.boolean().optional(),
 });

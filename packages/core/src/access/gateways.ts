@@ -19,6 +19,8 @@ export interface Gateway {
   readonly problem?: string | undefined;
   /** True if the gateway was invited and has not joined yet. */
   readonly isAwaited?: boolean;
+  /** True if other peers see the gateway at an address that it does not have. */
+  readonly isBehindNat?: boolean;
   /** True if the gateway drops TCP that arrives through the tunnel. */
   readonly needsProxy: boolean;
   /** True if all devices of a gateway share one service from or to this peer. Otherwise each device has its own. */
@@ -98,8 +100,10 @@ function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): 
   const { links, faults } = report ?? { links: [{ addresses: announcedBy(body) }], faults: [] };
   const { knowsNetworks, acceptsTunnelledTcp, knowsDevices, knowsRuleExpiry, knowsNames, knowsGatewayRules } =
     capabilitiesOf(body);
+  const own = new Set(links.flatMap(({ addresses }) => addresses.map(withoutLength)));
   const gateway = {
     name,
+    ...(announcedBy(body).some((cidr) => !own.has(withoutLength(cidr))) && { isBehindNat: true }),
     needsProxy: !acceptsTunnelledTcp,
     knowsDevices,
     ignoresExpiringRules: !knowsRuleExpiry,
@@ -152,7 +156,7 @@ function refusalFrom(gateway: string, { cidr, reason, code = "", facts }: Gatewa
 /** Returns a gateway's own addresses in a network, sorted and without the network's mapping. */
 export function ownAddressesIn({ cidr }: Network, { links }: Gateway): IpAddress[] {
   const real = parseCidr(cidr);
-  const texts = new Set(links.flatMap(({ addresses }) => addresses.map((text) => text.replace(/\/.*/, ""))));
+  const texts = new Set(links.flatMap(({ addresses }) => addresses.map(withoutLength)));
   return [...texts]
     .flatMap((text) => parseAnyAddress(text) ?? [])
     .filter((address) => real !== undefined && isInCidr(real, address))
@@ -178,6 +182,8 @@ export function twinAddresses(lan: Site, self: PeerId, gateways: Gateways): stri
   const own = textsOf(self);
   return [...new Set(lan.peer_ids.flatMap(textsOf))].filter((address) => !own.includes(address));
 }
+
+const withoutLength = (cidr: string): string => cidr.replace(/\/.*/, "");
 
 function hostCidr(address: IpAddress): string {
   return `${formatAddress(address)}/${address.family === 4 ? 32 : 128}`;

@@ -8,7 +8,7 @@ import { contains, overlaps } from "./match.ts";
 import type { GatewayHost } from "./names.ts";
 import { hostOf } from "./site-index.ts";
 import type { Network } from "./values.ts";
-import { ALL } from "./values.ts";
+import { ALL, isOwnAddress } from "./values.ts";
 
 /** A network in force. */
 export interface Site extends Network {
@@ -77,9 +77,10 @@ export function partsOf({ selector, networks, addresses, isServer }: Selection):
   });
 }
 
-/** Returns the single addresses that a selector names. A network, a group and `all` name none. */
-export function hostsIn({ selector, addresses, isServer }: Selection): readonly Cidr[] {
-  return isServer || /^[\d.]+\/32$|\/128$/.test(selector) ? addresses : [];
+/** Returns the single addresses that a selector names. A LAN, a group and `all` name none. */
+export function hostsIn({ selector, networks, addresses, isServer }: Selection): readonly Cidr[] {
+  const isHost = networks.length === 1 && networks.every((one) => one.name === selector && isOwnAddress(one));
+  return isServer || isHost || /^[\d.]+\/32$|\/128$/.test(selector) ? addresses : [];
 }
 
 /** @param publicIn returns the addresses that belong to the internet */
@@ -93,6 +94,7 @@ export function gatewayAddressesIn(
   return networks
     .filter(({ device }) => device === undefined)
     .flatMap((network) => {
+      if (isOwnAddress(network)) return gatewaysOf(network).map((host) => ({ host, network, cidr: network.addresses }));
       const real = parseCidr(network.cidr) ?? network.addresses;
       const parts = network.isInternet ? publicIn(network) : [real];
       const offset = network.addresses.network - real.network;

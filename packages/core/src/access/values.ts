@@ -31,8 +31,17 @@ export interface Network {
   readonly groups: readonly string[];
   /** Whether the network's servers see the gateway's address instead of the client's. */
   readonly masquerade: boolean;
+  /** True if the network is no LAN, but a single IPv4 address that its gateway assigns to itself. */
+  readonly own_address?: boolean | undefined;
+  /** The prefix length of that address on the interface for devices, as on an imported server. Default: 32. */
+  readonly own_prefix_length?: number | undefined;
   /** Free text for people. It has no effect on traffic. */
   readonly description?: string | undefined;
+}
+
+/** True if the network is its gateway's own address. The field has no effect on a network of another shape. */
+export function isOwnAddress({ own_address, cidr, as, peer_ids }: Network): boolean {
+  return own_address === true && /^[\d.]+\/32$/.test(cidr) && as === undefined && peer_ids.length === 1;
 }
 
 /** Allows clients to connect to servers. Each side lists networks, groups, named servers, CIDRs inside networks, or `all`. */
@@ -103,6 +112,9 @@ export const NETWORK_FIELDS: FieldTable<NetworkFields> = {
   peer_ids: restricting(listOf(idOf("peer"), MOST.gateways, 1), "none"),
   groups: restricting(groupsShape),
   masquerade: restricting(boolean, "none"),
+  // Other peers need neither field: they see a network of one address.
+  own_address: descriptive(optional(boolean)),
+  own_prefix_length: descriptive(optional(integer(8, 32))),
   description: descriptionField,
 };
 

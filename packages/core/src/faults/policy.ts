@@ -89,7 +89,7 @@ export const SELECTOR_FLAWS = {
   ],
   from_gateway: (selector) => [
     `has ${selector} as its source, but a gateway chooses its own name, which therefore grants no access`,
-    "give the gateway's address",
+    "give the gateway's address, or the network that arctic networks add --own-address has made for it",
   ],
   from_internet: (selector) => [
     `has ${selector} as its source, but connections from the internet are never carried`,
@@ -156,7 +156,7 @@ export const POLICY_FAULTS = {
     not_opened: ({ gateway, rule }: Gateway & Facts<"rule">) =>
       `it names an address of the gateway ${gateway}, but does not open that host. To open it: arctic access update ${rule} --open-gateways`,
     no_network: ({ gateway }: Gateway) =>
-      `it reaches ${gateway} only when that peer has a network: see arctic networks add`,
+      `it reaches ${gateway} only when that peer has a network. If it has no LAN: arctic networks add --peer ${gateway} --own-address`,
     vetoed: ({ gateway }: Gateway) =>
       `it does not reach the gateway ${gateway}, whose owner has turned such rules off: set ARCTIC_HOST_RULES=on there`,
     outdated: ({ gateway }: Gateway) =>

@@ -52,7 +52,11 @@ export function AccessPage({ state }: { readonly state: State }) {
               keyOf={({ name }) => name}
               columns={[
                 NAME_COLUMN,
-                { head: "Addresses", cell: ({ cidr, as }) => (as === undefined ? cidr : `${cidr} as ${as}`) },
+                {
+                  head: "Addresses",
+                  cell: ({ cidr, as, own_address }) =>
+                    as === undefined ? `${cidr}${own_address ? ", its own" : ""}` : `${cidr} as ${as}`,
+                },
                 { head: "Gateways", cell: ({ peer_ids }) => peer_ids.map((id) => nameOf(peers, id)).join(", ") },
                 { head: "Groups", cell: ({ groups }) => groups.join(", "), isExtra: true },
                 { head: "Masquerade", cell: ({ masquerade }) => (masquerade ? "yes" : ""), isExtra: true },

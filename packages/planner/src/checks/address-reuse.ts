@@ -4,11 +4,12 @@ import { contains, type Device, networksOfDevice } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
 import { type Draft, type Edit, itemsAfter, type Mistake, untouched, written } from "./draft.ts";
 
-/** The single addresses that rules, servers and domains name. */
-export function reservedAddresses({ present, rules, servers, domains }: Draft): string[] {
+/** The single addresses that networks, rules, servers and domains name. */
+export function reservedAddresses({ present, networks, rules, servers, domains }: Draft): string[] {
   const selectors = [...present.rules, ...written(rules)].flatMap(({ from, to }) => [...from, ...to]);
+  const cidrs = itemsAfter(present.networks, networks).map(({ cidr }) => cidr);
   return [
-    ...selectors.flatMap((selector) => /^([\d.]+)\/32$/.exec(selector)?.[1] ?? []),
+    ...[...cidrs, ...selectors].flatMap((selector) => /^([\d.]+)\/32$/.exec(selector)?.[1] ?? []),
     ...itemsAfter(present.servers, servers).flatMap(({ addresses }) => addresses),
     ...itemsAfter(present.domains, domains).flatMap(({ to }) => to),
   ];

@@ -7,6 +7,7 @@ import {
   type Device,
   type ForwardedDomain,
   type Gateways,
+  isOwnAddress,
   type NamedServer,
   type Network,
   networksOfDevice,
@@ -97,10 +98,13 @@ export function networksToEnforce({ present, networks, devices }: Draft): Networ
   return [...kept, ...written(networks), ...written(devices).flatMap(networksOfDevice)];
 }
 
-/** Returns the LANs that a device range must not overlap, under both their real and their mapped addresses. */
+/**
+ * Returns the LANs that a device range must not overlap, under both their real and their mapped addresses. A gateway's own
+ * address may lie in the range.
+ */
 export function lansAmong(networks: readonly Network[]): { name: string; addresses: Cidr }[] {
   return networks
-    .filter(({ name, device }) => device !== name)
+    .filter((network) => network.device !== network.name && !isOwnAddress(network))
     .flatMap(({ name, cidr, as = cidr }) => [as, cidr].map((text) => ({ name, addresses: parseCidr(text) as Cidr })))
     .filter(({ addresses }) => addresses.prefix > 0);
 }

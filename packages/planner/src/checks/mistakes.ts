@@ -7,13 +7,15 @@ import {
   type Device,
   gatewaySelector,
   isMappable,
+  isOwnAddress,
   lanNameOf,
   lansBehind,
+  type Network,
   networksOfDevice,
   overlaps,
   usualRange,
 } from "@arctic/core/access";
-import { type Cidr, parseCidr } from "@arctic/core/cidr";
+import { type Cidr, networkOf, parseCidr } from "@arctic/core/cidr";
 import { delegatedGroups } from "@arctic/core/internal";
 import { forbiddenKindOf } from "@arctic/dataplane/internal/addresses";
 import { selectsAny } from "../plan/revoked-keys.ts";
@@ -78,7 +80,8 @@ function* networkMistakes(draft: Draft, access: Access): Generator<Mistake> {
     if (after === undefined) return before && usersOf(before.name, draft);
     const seen = after.as ?? after.cidr;
     const addresses = parseCidr(seen);
-    if (range && addresses?.prefix && overlaps(range, addresses) && (before?.as ?? before?.cidr) !== seen)
+    const isNew = (before?.as ?? before?.cidr) !== seen || before?.own_address !== after.own_address;
+    if (range && addresses?.prefix && overlaps(range, addresses) && isNew && !isOwnAddress(after))
       return `${seen} overlaps ${rangeText}, the device range: see arctic devices range`;
     if (deviceNames.has(after.name)) return `the network ${after.name} has the name of a device: choose another name`;
     const conflict = access.conflictOf(after.name);
@@ -91,9 +94,32 @@ function* networkMistakes(draft: Draft, access: Access): Generator<Mistake> {
       yield { edit, code: "INVALID_CIDR", message };
       continue;
     }
-    const message = conflictOf(edit);
-    if (message !== undefined) yield { edit, code: "CONFLICT", message };
+    const misshapen = edit.after && ownAddressMistake(edit.after);
+    const message = conflictOf(edit) ?? takenAddress(edit, draft);
+    if (misshapen !== undefined) yield { edit, code: "INVALID_REQUEST", message: misshapen };
+    else if (message !== undefined) yield { edit, code: "CONFLICT", message };
   }
+}
+
+function ownAddressMistake(network: Network): string | undefined {
+  const { name, own_address, own_prefix_length, masquerade } = network;
+  if (!own_address)
+    return own_prefix_length ? `the network ${name} has own_prefix_length without own_address` : undefined;
+  if (isOwnAddress(network) && !masquerade) return undefined;
+  return `the network ${name} is a gateway's own address, so it must be one IPv4 address with one gateway, and can be neither mapped nor masqueraded`;
+}
+
+/** A gateway that assigned itself an address of its LAN or its uplink would take that address from its holder. */
+function takenAddress({ before, after }: Draft["networks"][number], { gateways }: Draft): string | undefined {
+  const [peer] = after?.peer_ids ?? [];
+  if (!after?.own_address || peer === undefined || (before?.own_address && before.cidr === after.cidr))
+    return undefined;
+  const gateway = gateways?.(peer);
+  const address = parseCidr(after.cidr) as Cidr;
+  const isAround = (text: string): boolean => [networkOf(text) ?? []].flat().some((one) => contains(one, address));
+  const link = gateway?.links.find(({ name, addresses }) => name !== undefined && addresses.some(isAround));
+  if (gateway === undefined || link === undefined) return undefined;
+  return `${after.cidr} lies in a subnet of ${link.name} on ${gateway.name}: choose an address that no interface uses, or let Arctic choose one`;
 }
 
 /** A network cannot be deleted while rules name it: a later network with this name would inherit their access. */

@@ -3,9 +3,9 @@
 import type { ChangeEffects } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import type { Access, Gateway, Gateways, ResolvedRule, Site } from "@arctic/core/access";
-import { contains, gatewaySelector, overlaps } from "@arctic/core/access";
+import { contains, gatewaySelector, isOwnAddress, overlaps } from "@arctic/core/access";
 import { formatAddress, parseCidr } from "@arctic/core/cidr";
-import { ownAddressesIn } from "@arctic/core/internal";
+import { NOT_PUBLIC, ownAddressesIn } from "@arctic/core/internal";
 import { dnsNameOf } from "../names/selectors.ts";
 import { shortNames } from "./effect-text.ts";
 import { routerNotes } from "./router-routes.ts";
@@ -40,7 +40,7 @@ export function reroutedBetween(before: Access, after: Access, gateways: Gateway
 
 /** Each gateway of a network or a device captures all other networks. */
 function takeoversIn({ networks }: Access, gateways: Gateways): Map<string, Takeover> {
-  const lans = networks.filter(({ isInternet, name, device }) => !isInternet && name !== device);
+  const lans = networks.filter((one) => !one.isInternet && one.name !== one.device && !isOwnAddress(one));
   const oneArmed = new Set(lans.filter((lan) => lan.peer_ids.some((id) => isOnlyIn(lan, gateways(id)))));
   const takeovers = [...new Set(networks.flatMap(({ peer_ids }) => peer_ids))].flatMap((peer) => {
     const routes = (gateways(peer).routes ?? []).map((route) => ({ route, cidr: parseCidr(route.cidr) }));
@@ -135,12 +135,28 @@ function lostLogins(network: Site, takeovers: readonly Takeover[], access: Acces
       : `the gateway ${name} at ${addresses.join(", ")}`;
     const sites = shortNames(cut.map((peer) => gateways(peer).name));
     const remedy = `${allowing(cut[0], gatewaySelector(dnsNameOf(name)), access)} --ports ssh`;
+    // Other sites reach a private address behind NAT only through a VPN on the routers, which no gateway can see.
+    if (gateway.isBehindNat && isPrivate(network) && takeovers.every(({ route }) => route === undefined))
+      return {
+        gateway: name,
+        is_cut: false,
+        text: `if another VPN carries logins from ${sites} to ${own}, keep them with a rule (${remedy})`,
+      };
+    const isPublicHost = !isPrivate(network) && network.addresses.prefix === 32;
+    const other = isPublicHost
+      ? `. Or leave that address outside the tunnel: arctic networks add --peer ${dnsNameOf(name)} --own-address`
+      : "";
     return {
       gateway: name,
       is_cut: true,
-      text: `this ends any access from ${sites} to ${own}. To keep logins: ${remedy}`,
+      text: `this ends any access from ${sites} to ${own}. To keep logins: ${remedy}${other}`,
     };
   });
+}
+
+function isPrivate({ cidr }: Site): boolean {
+  const real = parseCidr(cidr);
+  return NOT_PUBLIC.flatMap((text) => parseCidr(text) ?? []).some((range) => real && contains(range, real));
 }
 
 function rulesFrom(peer: PeerId, { rules }: Access): ResolvedRule[] {

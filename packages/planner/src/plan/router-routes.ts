@@ -51,27 +51,27 @@ export function routerNotes(before: Access, after: Access, gateways: Gateways): 
     const isNew = former === undefined || addressBesideRouter(former, gateways) !== via;
     const known = new Set(isNew ? [] : routerDestinations(lan.name, before));
     const added = routerDestinations(lan.name, after).filter((destination) => !known.has(destination));
-    const texts = [
-      ...(added.length > 0 ? [routesText(lan.name, added, via)] : []),
-      ...(isNew && !lan.masquerade ? [masqueradeOffer(lan.name)] : []),
+    const notes = [
+      ...(added.length > 0 ? [{ text: routesText(lan.name, added, via) }] : []),
+      ...(isNew && !lan.masquerade ? [{ text: masqueradeOffer(lan.name), masquerade: lan.name }] : []),
     ];
-    return texts.length === 0 ? [] : { lan, texts };
+    return notes.length === 0 ? [] : { lan, notes };
   });
   const noteOn = (lans: readonly Site[], text: string): Note => {
     const names = lans.flatMap(({ peer_ids }) => peer_ids.map((id) => gateways(id).name));
     return { gateway: shortNames(names), is_cut: false, text };
   };
   if (affected.length <= MOST_NOTES)
-    return affected.flatMap(({ lan, texts }) => texts.map((text) => noteOn([lan], text)));
+    return affected.flatMap(({ lan, notes }) => notes.map((note) => ({ ...noteOn([lan], note.text), ...note })));
   const lans = affected.map(({ lan }) => lan);
   const names = shortNames(lans.map(({ name }) => name));
   return [noteOn(lans, `the routers in ${names} need routes to their gateways, which arctic networks get NAME lists`)];
 }
 
 export function masqueradeOffer(network: string): string {
-  return `the gateway of ${network} is not that LAN's router, so replies need a route back to it, unless you masquerade (arctic networks update ${network} --masquerade)`;
+  return `the gateway of ${network} is not that LAN's router, so its servers reply through the router, whose firewall may drop their replies. Masquerading avoids that (arctic networks update ${network} --masquerade)`;
 }
 
 function routesText(network: string, destinations: readonly string[], via: string): string {
-  return `the router in ${network} must route ${shortNames(destinations)} via ${via}, and exempt that traffic from a stateful firewall`;
+  return `the router in ${network} must route ${shortNames(destinations)} via ${via}`;
 }

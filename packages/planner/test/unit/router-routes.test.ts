@@ -60,3 +60,26 @@ test("a new site names only its own route, under the addresses that other sites 
   const after = { ...before, networks: [hq, north, { ...lanOf("south", 3), as: "10.203.0.0/24" }] };
   expect(notesOn(BESIDE, before, after)).toEqual([expect.stringContaining("must route 10.203.0.0/24 via 10.2.0.5")]);
 });
+
+test.each([
+  { cidr: "10.2.0.0/24", address: "10.2.0.5/24", isBehindNat: false, is_cut: true, words: "To keep logins" },
+  { cidr: "10.2.0.0/24", address: "10.2.0.5/24", isBehindNat: true, is_cut: false, words: "if another VPN" },
+  { cidr: "203.0.113.2/32", address: "203.0.113.2/24", isBehindNat: false, is_cut: true, words: "--own-address" },
+])(
+  "logins to a one-armed gateway in $cidr, behind NAT: $isBehindNat",
+  ({ cidr, address, isBehindNat, is_cut, words }) => {
+    const links = [{ is_uplink: true, addresses: [address] }];
+    const gateways = (name: PeerId) => ({
+      name,
+      needsProxy: false,
+      faults: [],
+      isBehindNat,
+      links: north.peer_ids.includes(name) ? links : [],
+    });
+    const stateOf = (...networks: object[]) => ({ subjects: subjectsIn({ networks } as object) });
+    const { rerouted = [] } = effects(stateOf(hq), stateOf(hq, { ...north, cidr }), { now: 0, gateways });
+    expect(rerouted.filter(({ text }) => text.includes("logins"))).toMatchObject([
+      { is_cut, text: expect.stringContaining(words) },
+    ]);
+  },
+);

@@ -18,6 +18,7 @@ import {
 } from "@arctic/core/access";
 import { hostSelectedBy, selectorOfPeer } from "@arctic/core/internal";
 import { type Edit, itemsAfter, untouched } from "@arctic/planner";
+import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import { needsWrite } from "../access/enact.ts";
 import { Problem } from "../http/problem.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
@@ -72,6 +73,17 @@ function checkGateways({ peer, invited, joining }: Scene, network: Network, befo
   );
   if (stranger !== undefined)
     throw new Problem("INVALID_REQUEST", `body.peer_ids: ${stranger} is not a member of this cluster; add it first`);
+  const outdated = network.peer_ids.find((id) => {
+    const report = gatewayReportOf(peer, id);
+    return report === undefined
+      ? peer.bodyOf(id)?.pegasus !== undefined && !capabilitiesOf(peer.bodyOf(id)).reportsSite
+      : !report.plan_level;
+  });
+  if (network.own_address && !before?.own_address && outdated !== undefined)
+    throw new Problem(
+      "CONFLICT",
+      `${peer.nameOf(outdated)} cannot have an address of its own: upgrade Arctic there first`,
+    );
   const follower = network.peer_ids.find((id) => peer.isFollower(id));
   if (follower !== undefined)
     throw new Problem(

@@ -12,6 +12,7 @@ import {
   formatPorts,
   type Gateways,
   hostRoutesInto,
+  isOwnAddress,
   matchesAt,
   type Network,
   overlaps,
@@ -146,6 +147,9 @@ function derive(
   const taken = access.networks.filter((network) => !pending.includes(network));
   const foreign = taken.filter((network) => !network.isInternet && !isOwn(network) && !isHere(network));
   const unmapped = new Set(taken.flatMap((one) => (one.as === undefined || isOwn(one) ? [] : one.cidr)));
+  const assigned = own
+    .filter(isOwnAddress)
+    .map(({ cidr, own_prefix_length = 32 }) => cidr.replace(/32$/, String(own_prefix_length)));
   return {
     services: servicesFor(access, pairsOf(matches, own), self, gateways),
     access: {
@@ -170,6 +174,7 @@ function derive(
         ...(lan.as && { as: lan.as }),
         ...(lan.peer_ids.length > 1 && { twin_addresses: twinAddresses(lan, self, gateways) }),
       })),
+      ...(assigned.length > 0 && { own_addresses: assigned }),
       ...(unmapped.size > 0 && { unmapped: [...unmapped] }),
     },
   };

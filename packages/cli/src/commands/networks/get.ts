@@ -1,6 +1,6 @@
 import { accessOf, networkState } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
-import { pickNamed } from "../../access/changes.ts";
+import { pickNetwork } from "../../access/changes.ts";
 import { routerRoutesOf, routerRoutesText } from "../../access/router-routes.ts";
 import { gatewaysText, problemText, rulesTable } from "../../access/view.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -12,14 +12,14 @@ export default class NetworksGet extends ClusterCommand {
     "If its gateway is not the LAN's router, this also lists the routes that the router needs.";
   static override examples = ["arctic networks get hq"];
   static override args = {
-    network: Args.string({ required: true, ignoreStdin: true, description: "Name of the network." }),
+    network: Args.string({ required: true, ignoreStdin: true, description: "Name or CIDR of the network." }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(NetworksGet);
     const { client } = await this.connect(flags);
     const [peers, networks, all] = await Promise.all([client.allPeers(), client.allNetworks(), client.allRules()]);
-    const network = pickNamed("network", networks, args.network);
+    const network = pickNetwork(networks, args.network);
     const access = accessOf(networks, all, [], await client.allServers());
     const isNamed = (selector: string) => access.select(selector).networks.some(({ name }) => name === network.name);
     const rules = all.filter(({ from, to }) => [...from, ...to].some(isNamed));
@@ -30,6 +30,7 @@ export default class NetworksGet extends ClusterCommand {
         ["first name", network.first_name],
         ["description", network.description],
         ["addresses", network.cidr],
+        ["own address", network.own_address ? "yes" : undefined],
         ["known to others as", network.as],
         ["gateways", gatewaysText(network, peers)],
         ["groups", network.groups.join(",")],

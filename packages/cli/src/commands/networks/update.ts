@@ -1,6 +1,6 @@
 import { inputOfNetwork } from "@arctic/client";
 import * as Args from "@oclif/core/args";
-import { pickNamed } from "../../access/changes.ts";
+import { pickNetwork } from "../../access/changes.ts";
 import {
   cidrFlag,
   descriptionFlag,
@@ -24,7 +24,7 @@ export default class NetworksUpdate extends PolicyCommand {
     "arctic networks update hq --name office",
   ];
   static override args = {
-    network: Args.string({ required: true, ignoreStdin: true, description: "Name of the network." }),
+    network: Args.string({ required: true, ignoreStdin: true, description: "Name or CIDR of the network." }),
   };
   static override flags = {
     name: nameFlag({ helpValue: "NAME", summary: "New name of the network." }),
@@ -40,7 +40,7 @@ export default class NetworksUpdate extends PolicyCommand {
     const flags = { ...given, peer: undefined };
     const { client } = await this.connect(flags);
     const [peers, networks] = await Promise.all([client.allPeers(), client.allNetworks()]);
-    const before = pickNamed("network", networks, args.network);
+    const before = pickNetwork(networks, args.network);
     const fields = {
       ...networkFieldsFrom(given, peers),
       ...(flags.cidr && { cidr: flags.cidr }),

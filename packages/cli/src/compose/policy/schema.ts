@@ -64,6 +64,7 @@ export const networkSchema = networkInputSchema
     ...network,
     as: as === network.cidr ? undefined : as,
     masquerade,
+    own_address: network.own_address || undefined,
     peers: [...new Set([...peer, ...peers])],
     groups: [...new Set([...group, ...groups])],
   }));

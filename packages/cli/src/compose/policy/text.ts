@@ -19,11 +19,11 @@ type NameOf = (peerId: string) => string;
 
 /** What follows an item's name if a step creates or updates the item. */
 const DETAILS: { readonly [Type in ResourceType]?: (item: ItemByType[Type], nameOf: NameOf) => string } = {
-  network: ({ cidr, as, peer_ids, groups, masquerade }, nameOf) =>
+  network: ({ cidr, as, peer_ids, groups, masquerade, own_address }, nameOf) =>
     [
       `: ${cidr}`,
       as && ` as ${as}`,
-      ` behind ${peer_ids.map(nameOf)}`,
+      `${own_address ? ", the own address of" : " behind"} ${peer_ids.map(nameOf)}`,
       groups.length > 0 && `, in ${groups}`,
       masquerade && ", masqueraded",
     ]
