@@ -26,8 +26,11 @@ export const TOUR: readonly Page[] = [
 /** A page has dozens of commands. If a page times out, its commands keep running during the next page. */
 const PAGE_LIMIT_MS = 600_000;
 
-/** Defines a test for each page, on fresh hosts. Each page continues with the cluster that the previous page left. */
-export function testPages(pages: readonly Page[], actions?: Actions, layout?: Layout): void {
+/**
+ * Defines a test for each page, on fresh hosts. Each page continues with the cluster that the previous page left.
+ * Returns a function that gives later tests these hosts.
+ */
+export function testPages(pages: readonly Page[], actions?: Actions, layout?: Layout): () => Sites {
   let sites: Sites;
   beforeAll(async () => {
     sites = await makeSites(layout);
@@ -43,4 +46,5 @@ export function testPages(pages: readonly Page[], actions?: Actions, layout?: La
     if (isRecording && (layout === undefined || checked === "output")) writeFileSync(path, seen);
     else if (checked === "output") expect(wordsOf(seen)).toBe(wordsOf(page));
   });
+  return () => sites;
 }

@@ -6,6 +6,7 @@ import { launcher } from "@arctic/testkit/cli/arctic.ts";
 import { WarmCli } from "@arctic/testkit/cli/warm-cli.ts";
 import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
+import { SPARE_MACHINES, wireSpareMachines } from "./spare-machines.ts";
 
 /**
  * The machines of the manual. Each has its own network, host name, /etc, /run and /var/lib, so commands
@@ -20,7 +21,7 @@ const UPLINKS = { "site-a": 1, "site-b": 2, "site-c": 3, "new-host": 4, laptop: 
 const MACHINES = ["internet", ...Object.values(LANS), ...Object.keys(UPLINKS)];
 const BRANCHES = ["site-b", "site-c", "new-host"];
 const routerOf = (branch: string): string => `${branch}-nat`;
-const RUNS_ARCTIC = /^(site-.|new-host)$/;
+const RUNS_ARCTIC = /^(site-.|new-host|cloud|north|south)$/;
 /** An `arctic` command in which a shell would only split the words. */
 const PLAIN_COMMAND = /^arctic( +[\w./:,=@-]+)+$/;
 const HOME = "/run/root";
@@ -59,10 +60,10 @@ until grep -qs ${isReady} ${log}; do kill -0 $! || { cat ${log}; exit 1; }; slee
 /**
  * With "nat", each host but site-a is behind a NAT router of its own, and all have the same private address. With
  * "branch", site-a's operator also moves to site-b after the first page. With "cloud", only site-b is behind NAT, because
- * the page builds a VPC from the other hosts.
+ * the page builds a VPC from the other hosts. "spare-machines" has other machines: see spare-machines.ts.
  */
 const BEHIND_NAT = { public: [], nat: BRANCHES, branch: BRANCHES, cloud: ["site-b"] };
-export type Layout = keyof typeof BEHIND_NAT;
+export type Layout = keyof typeof BEHIND_NAT | "spare-machines";
 
 /**
  * From now on, `arctic` on site-a keeps its files, but runs in site-b's network and calls site-b's agent. If the operator
@@ -102,8 +103,8 @@ export interface Sites {
 }
 
 export async function makeSites(layout: Layout = "public"): Promise<Sites> {
-  const hidden: readonly string[] = BEHIND_NAT[layout];
-  const machines = [...MACHINES, ...hidden.map(routerOf)];
+  const hidden: readonly string[] | undefined = layout === "spare-machines" ? undefined : BEHIND_NAT[layout];
+  const machines = hidden === undefined ? SPARE_MACHINES : [...MACHINES, ...hidden.map(routerOf)];
   const world = await makeHosts(machines);
   const bootedByMachine = new Map<string, Promise<Booted>>();
   const booted = async (machine: string): Promise<Booted> => {
@@ -127,9 +128,7 @@ export async function makeSites(layout: Layout = "public"): Promise<Sites> {
     for (const name of ["arctic", "arctic-agent", "arctic-dataplane"] as const) launcher(`${world.folder}/bin`, name);
     writeFileSync(`${world.folder}/bin/resolvconf`, RESOLVCONF, { mode: 0o755 });
     writeFileSync(`${world.folder}/bin/systemctl`, SYSTEMCTL, { mode: 0o755 });
-    await wire(world, hidden);
-    await world.file("index.html", "Hello from site B\n");
-    world.start("server", "busybox", "httpd", "-f", "-h", world.folder);
+    await (hidden === undefined ? wireSpareMachines(world) : wire(world, hidden));
   } catch (error) {
     await world.destroy();
     throw error;
@@ -163,6 +162,8 @@ async function wire(world: World<string>, hidden: readonly string[]): Promise<vo
     await shell(machine, connect("eth0", `${lan}.10`, `${lan}.1`));
   }
   await useCubic(world, [...Object.values(LANS), "laptop"]);
+  await world.file("index.html", "Hello from site B\n");
+  world.start("server", "busybox", "httpd", "-f", "-h", world.folder);
 }
 
 interface Booted {
