@@ -18,6 +18,7 @@ const TICKS_PER_SECOND = 100;
 interface Cost {
   readonly cpuSeconds: number;
   readonly seconds: number;
+  readonly peakMegabytes: number;
 }
 
 /** Returns a compose file with one site, 300 devices and 500 rules for each unit of `scale`. */
@@ -56,11 +57,11 @@ function cpuSecondsOf(pid: number | undefined): number {
 }
 
 /** Applies a file to an empty cluster with the built CLI and agent. The data plane only receives the plan. */
-async function costOf(command: string, textFor: (port: number) => string): Promise<Cost> {
+async function costOf(command: string, textFor: (port: number) => string, ...later: string[]): Promise<Cost> {
   const directory = mkdtempSync(join(tmpdir(), "arctic-bench-apply-"));
   const at = (name: string) => join(directory, name);
   const authority = createAuthority();
-  const dataplane = startScriptedDataplane(at("dataplane.sock"), reportWith(["10.1.0.1/16"]));
+  const dataplane = startScriptedDataplane(at("dataplane.sock"), { ...reportWith(["10.1.0.1/16"]), plan_level: 1 });
   dataplane.devicePort = 51_830;
   dataplane.deviceReport = { can_import: true };
   const agent = await started(at("agent"), authority.rootsPath, { ARCTIC_DATAPLANE_SOCKET: at("dataplane.sock") });
@@ -73,9 +74,12 @@ async function costOf(command: string, textFor: (port: number) => string): Promi
     const cpuBefore = cpuSecondsOf(agent.process.pid);
     const startedAt = performance.now();
     await arctic(...command.split(" "), at("input"), "--yes");
+    for (const line of later) await arctic(...line.split(" "));
     return {
       cpuSeconds: cpuSecondsOf(agent.process.pid) - cpuBefore,
       seconds: (performance.now() - startedAt) / 1_000,
+      peakMegabytes:
+        Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${agent.process.pid}/status`, "utf8"))?.[1]) / 1_024,
     };
   } finally {
     await stopped(agent.process);
@@ -91,16 +95,33 @@ async function medianCost(...run: Parameters<typeof costOf>): Promise<Cost> {
   return {
     cpuSeconds: median(costs.map(({ cpuSeconds }) => cpuSeconds)),
     seconds: median(costs.map(({ seconds }) => seconds)),
+    peakMegabytes: median(costs.map(({ peakMegabytes }) => peakMegabytes)),
   };
 }
 
 const small = await medianCost("compose apply", (port) => JSON.stringify(fileOf(port, 1)));
 const large = await medianCost("compose apply", (port) => JSON.stringify(fileOf(port, 10)));
-const imported = await medianCost("devices import", () => serverFileOf(1_000));
+const importing = (clients: number) =>
+  medianCost(
+    "devices import --group=staff",
+    () => serverFileOf(clients),
+    "access allow --from staff --to staff",
+    "status",
+  );
+const few = await importing(500);
+const many = await importing(5_000);
 report([
   limited("300 devices and 500 rules: the agent's CPU time", "s", small.cpuSeconds, 5),
   shown("the same: the whole command", "s", small.seconds),
   row("ten times as many: the agent's CPU time", "s", large.cpuSeconds, "a tenth", small.cpuSeconds, { atMost: 12 }),
   shown("the same: the whole command", "s", large.seconds),
-  limited("importing 1,000 WireGuard clients: the whole command", "s", imported.seconds, 10),
+  row(
+    "importing 5,000 clients, with a rule among them all: the commands",
+    "s",
+    many.seconds,
+    "500 clients",
+    few.seconds,
+    { atMost: 12 },
+  ),
+  row("the same: the agent's peak memory", "MB", many.peakMegabytes, "500 clients", few.peakMegabytes, { atMost: 12 }),
 ]);

@@ -1,12 +1,13 @@
 /** For Arctic's own packages of the same version. These exports are not for applications, and may change in any version. */
 
 export { NOT_PUBLIC } from "./access/access.ts";
-export { DEFAULTS_FIELDS } from "./access/devices.ts";
-export { DNS_LIMITS, isDnsName } from "./access/dns.ts";
+export { DEFAULTS_FIELDS, isClientIpv6 } from "./access/devices.ts";
+export { answersItself, DNS_LIMITS, isDnsName, OWN_NAMES } from "./access/dns.ts";
 export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns-readers.ts";
 export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export { hostSelectedBy, selectorOfFormer, selectorOfPeer } from "./access/gateway-selectors.ts";
 export { ownAddressesIn } from "./access/gateways.ts";
+export type { HostPorts } from "./access/grants.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
 export {
   claimValues,

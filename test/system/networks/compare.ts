@@ -1,7 +1,7 @@
 /**
  * Runs histories in two worlds: on a real cluster, and on plain routers that flush their connections before each round
  * of probes. After each step, the probes must see the same in both worlds, the wire must carry nothing unencrypted,
- * and Arctic's own answers must match what the probes saw. After the last step, so must the flow logs.
+ * and Arctic's own answers and previews must match what the probes saw. After the last step, so must the flow logs.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -28,7 +28,8 @@ import { type History, type Step, setupText, stepText } from "./model/history.ts
 import { type Host, PORT, type Setup } from "./model/layout.ts";
 import { EMPTY, type State } from "./model/state.ts";
 import { wrongAddressesUntil } from "./names/answers.ts";
-import { MANNERS, type Manner, type Operator, operatorOf } from "./operator.ts";
+import { MANNERS, type Manner, type Operator, operatorOf, type Previews } from "./operator.ts";
+import { wrongPreviews } from "./previews.ts";
 import { newFlows, type Outcome, type Outcomes, type Probe, runningFlows } from "./probes.ts";
 import { joinByRouters } from "./routers.ts";
 import { type Call, callsTo, configure, moveCables, placesOf, type Sites, wireUp } from "./sites.ts";
@@ -210,7 +211,7 @@ async function playStep(
   const patient = fates.map(({ name }) => name);
   // The flows of the first step begin before there is any network.
   await arctic.probes("run_flows", at === 0 ? flows : oldFlows, patient);
-  await act(stage, before, step, mannerOf(history, at));
+  const { ofChanges, ofRollback } = await act(stage, before, step, mannerOf(history, at));
   await arctic.probes("run_flows", flows, patient);
 
   const giveWayMs = state.failure?.kind === "cut-off" ? GIVE_WAY_MS : 0;
@@ -223,6 +224,10 @@ async function playStep(
   const seen = await settle(stage, { now, probes, flows, expected, fates, connections: last.connections }, isOverdue);
   const differences = [...seen.differences];
   if (differences.length === 0) {
+    const was = { state: before, outcomes: at === 0 ? undefined : last.outcomes };
+    const is = { state, outcomes: seen.outcomes };
+    differences.push(...wrongPreviews(setup, was, is, ofChanges));
+    if (ofRollback !== undefined) differences.push(...wrongPreviews(setup, is, was, [ofRollback]));
     const inquiries = inquiriesOf(now, probes, seen.outcomes, history.seed * 100 + at);
     differences.push(...(await wrongAnswersUntil(arctic.cluster, inquiries, isOverdue)));
     differences.push(...(await wrongAddressesUntil(arctic.sites, setup, state, meteredEndsAt)));
@@ -374,7 +379,7 @@ async function act(
   { state, event }: Step,
   manner: Manner,
   mayRetry = false,
-): Promise<void> {
+): Promise<Previews> {
   const { sites, cluster } = arctic;
   if (event?.type === "reload")
     await configure(sites, setup, setup.hosts.find(({ name }) => name === event.gateway) as Host, true);
@@ -387,6 +392,7 @@ async function act(
   if (failing?.kind === "crashed")
     await Promise.all(PROGRAMS.map((one) => cluster.stop(failing.gateway, one, "SIGKILL")));
   if (returning?.kind === "crashed") await Promise.all(PROGRAMS.map((one) => cluster.start(returning.gateway, one)));
-  await operator.change(before, state, manner, mayRetry);
+  const previews = await operator.change(before, state, manner, mayRetry);
   await tunnels.follow(state, cluster);
+  return previews;
 }

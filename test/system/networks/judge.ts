@@ -174,7 +174,7 @@ export function fateOf(
   return isDeepStrictEqual([was, treatment(before)], [is, treatment(after)]) ? "lasts" : undefined;
 }
 
-function sitesOnPath({ from, to }: Probe, state: State): Site[] {
+export function sitesOnPath({ from, to }: Probe, state: State): Site[] {
   const hub = to.type === "served" && state.services.includes("to-hub") ? [SERVICES["to-hub"].exit] : [];
   return [...(from === undefined ? [] : [from.site]), ...hub, "lan" in to ? to.lan.site : "b"];
 }
@@ -234,7 +234,7 @@ export function inquiryOf(
 /**
  * `access check` consults only the configuration. It knows nothing of the hosts' firewalls and routes, or of failures.
  */
-function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan): boolean {
+export function mayFailElsewhere({ setup, state }: Situation, probe: Probe, from: Lan): boolean {
   const { to, port } = probe;
   const sites = sitesOnPath(probe, state);
   if (state.failure !== undefined && sites.includes(siteOf(state.failure.gateway))) return true;

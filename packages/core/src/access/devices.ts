@@ -11,7 +11,15 @@ import { idOf, instant, key32 } from "../identity/fields.ts";
 import type { PeerId } from "../identity/id.ts";
 import { policySubjectOf } from "../kinds/policy.ts";
 import type { LiveRecord } from "../registry/record.ts";
-import { exactly, type FieldTable, restricting, SEPARATE, signedPartsOf, valueShapeOf } from "./fields/table.ts";
+import {
+  descriptive,
+  exactly,
+  type FieldTable,
+  restricting,
+  SEPARATE,
+  signedPartsOf,
+  valueShapeOf,
+} from "./fields/table.ts";
 import { contains, overlaps } from "./match.ts";
 import type { EnrolledDevice, Person } from "./sign-in/enrolments.ts";
 import { descriptionField, groupsShape, MOST, type Network, type Rule } from "./values.ts";
@@ -40,6 +48,8 @@ export interface Device extends DeviceSettings {
   readonly network?: string | undefined;
   /** Further IPv4 networks and addresses behind the device. A peer before 0.7 ignores a device that has them. */
   readonly more_networks?: readonly string[] | undefined;
+  /** The IPv6 addresses and networks in an imported client's file. Its gateway refuses their packets, instead of ignoring them. */
+  readonly refused_ipv6?: readonly string[] | undefined;
   readonly groups: readonly string[];
   readonly expires_at?: string | undefined;
   /** Free text for people. It has no effect on traffic. */
@@ -56,6 +66,12 @@ export const MTU_RANGE = { least: 576, most: 1420 } as const;
 
 const ipv4Network = matching((one) => parseCidr(one)?.family === 4 && !one.endsWith("/0"), "not an IPv4 network");
 
+/** True for a canonical IPv6 CIDR that is no larger than a site's usual prefix, and is not link-local or multicast. */
+export function isClientIpv6(text: string): boolean {
+  const cidr = parseCidr(text);
+  return cidr?.family === 6 && cidr.prefix >= 48 && /^([23]...|f[cd]..):/.test(text);
+}
+
 /** The fields that an operator sets on a device. The separate fields, and an empty `dns`, are in the note `file`. */
 export const DEVICE_FIELDS: FieldTable<Omit<Device, "name">> = {
   peer_id: restricting(idOf("peer"), "none"),
@@ -63,6 +79,9 @@ export const DEVICE_FIELDS: FieldTable<Omit<Device, "name">> = {
   address: restricting(matching((one) => parseAddress(one)?.family === 4, "not an IPv4 address")),
   network: restricting(optional(ipv4Network), "adds"),
   more_networks: restricting(optional(listOf(ipv4Network, MOST.routes, 1)), "adds"),
+  refused_ipv6: descriptive(
+    optional(listOf(matching(isClientIpv6, "not the IPv6 network of a client"), MOST.routes, 1)),
+  ),
   groups: restricting(groupsShape),
   expires_at: restricting(optional(instant)),
   routes: SEPARATE,

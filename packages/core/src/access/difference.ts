@@ -1,17 +1,25 @@
-/** Computes which access a change to networks and rules opens and closes. */
+/** Computes which connections begin or cease to work if networks and rules change. */
 
-import { groupBy } from "../base/collections.ts";
-import { type Cidr, formatCidr } from "../encoding/cidr.ts";
-import type { ResolvedRule } from "./access.ts";
+import { formatCidr } from "../encoding/cidr.ts";
 import { type Access, isCarried } from "./access.ts";
-import { contains, formatPorts, joinPorts, type Match, type PortRange } from "./match.ts";
-import { gatewaySelector } from "./names.ts";
-import type { Selection, Site } from "./sites.ts";
-import { partsOf } from "./sites.ts";
+import { capturesOf, type End, type Grant, grantsOf, type HostPorts, landmarksOf } from "./grants.ts";
+import {
+  commonPorts,
+  contains,
+  formatPorts,
+  joinPorts,
+  type Match,
+  overlaps,
+  type PortRange,
+  without,
+} from "./match.ts";
 
 /** The access that a change opens and closes, one line for each pair of networks. */
 export interface AccessDifference {
-  /** Such as `lyon (10.2.0.0/24) → hq (10.1.0.0/24): tcp/443`. */
+  /**
+   * Such as `lyon (10.2.0.0/24) → hq (10.1.0.0/24): tcp/443`. If a part of that traffic does not change, the line goes on
+   * with `, but not 10.2.0.8/29 → 10.1.0.0/24: tcp/443`.
+   */
   readonly opens: readonly string[];
   readonly closes: readonly string[];
 }
@@ -19,101 +27,166 @@ export interface AccessDifference {
 /**
  * Compares two states of networks and rules. Pure.
  * @param limit the most lines in each list
+ * @param hostPorts by default, a gateway answers nothing unless a rule opens it
  */
-export function accessDifference(before: Access, after: Access, limit = Number.POSITIVE_INFINITY): AccessDifference {
-  const was = grantsOf(before);
-  const is = grantsOf(after);
-  return { opens: beyond(is, was, limit), closes: beyond(was, is, limit) };
-}
-
-/** A network, or a part of it, on one side of a rule. */
-interface End {
-  readonly network: Site;
-  readonly cidr: Cidr;
-  /** Equal for two ends that are the same in everything that decides about their traffic. */
-  readonly key: string;
-}
-
-/** The traffic that one rule allows. Each side has its ends by the name of their network. */
-interface Grant {
-  readonly rule: string;
-  readonly from: ReadonlyMap<string, readonly End[]>;
-  readonly to: ReadonlyMap<string, readonly End[]>;
-  readonly ports: Match["ports"];
-}
-
-function grantsOf({ rules }: Access): Grant[] {
-  const endsBySelection = new Map<Selection, End[]>();
-  const endsOf = (selection: Selection): End[] => {
-    const ends =
-      endsBySelection.get(selection) ??
-      partsOf(selection).map(({ network, cidr }) => ({
-        network,
-        cidr,
-        key: `${formatCidr(cidr)} ${network.device ?? network.peer_ids}`,
-      }));
-    endsBySelection.set(selection, ends);
-    return ends;
+export function accessDifference(
+  before: Access,
+  after: Access,
+  limit = Number.POSITIVE_INFINITY,
+  hostPorts: HostPorts = () => [],
+): AccessDifference {
+  const landmarks = landmarksOf(before, after);
+  const was = grantsOf(before, landmarks, hostPorts);
+  const is = grantsOf(after, landmarks, hostPorts);
+  const wasCaptured = capturesOf(before);
+  const isCaptured = capturesOf(after);
+  return {
+    opens: [...beyond(wasCaptured, isCaptured, limit), ...beyond(is, was, limit)].slice(0, limit),
+    closes: [...beyond(isCaptured, wasCaptured, limit), ...beyond(was, is, limit)].slice(0, limit),
   };
-  const sideOf = (ends: readonly End[]) => groupBy(ends, ({ network }) => network.name);
-  // A gateway counts as a network of its own, because a rule for its LAN does not reach it.
-  const serversOf = ({ to, opens = [] }: ResolvedRule): End[] =>
-    to.flatMap(endsOf).map((end) => {
-      const host = opens.find(({ cidr }) => contains(cidr, end.cidr))?.host;
-      return host ? { ...end, network: { ...end.network, name: gatewaySelector(host.name) } } : end;
-    });
-  return rules.map((rule) => ({
-    rule: rule.name,
-    from: sideOf(rule.from.flatMap(endsOf)),
-    to: sideOf(serversOf(rule)),
-    ports: rule.ports,
-  }));
 }
+
+type Side = "from" | "to";
+
+/** A grant that has addresses in common with an end. */
+interface Contact {
+  /** Those of the grant's ends that have these addresses. */
+  readonly ends: readonly End[];
+  /** Whether they have all addresses of the end. */
+  readonly isWhole: boolean;
+}
+
+/** How both states treat an end on one side of a connection. */
+interface Standing {
+  readonly end: End;
+  /** The grants of its own state that have exactly this end. */
+  readonly own: ReadonlySet<Grant>;
+  readonly others: ReadonlyMap<Grant, Contact>;
+  /** Ends with the same signature gain or lose the same ports. */
+  readonly signature: string;
+}
+
+const MAX_EXCEPTIONS = 4;
 
 /** Returns display lines for the traffic that `grants` allow and `others` do not. */
 function beyond(grants: readonly Grant[], others: readonly Grant[], limit: number): string[] {
-  const exactPorts = portsLookup(grants, (own, asked) => own.key === asked.key);
-  const otherPorts = portsLookup(others, (own, asked) => contains(own.cidr, asked.cidr));
-  const otherByRule = new Map(others.map((grant) => [grant.rule, grant]));
+  const clientOf = standingLookup("from", grants, others);
+  const serverOf = standingLookup("to", grants, others);
+  const otherById = new Map(others.map((grant) => [grant.id, grant]));
   const lineByEnds = new Map<string, string>();
-  for (const grant of grants)
-    for (const [client, server] of changedPairs(grant, otherByRule.get(grant.rule))) {
-      if (lineByEnds.size >= limit) break;
-      const ends = `${endText(client)} → ${endText(server)}`;
-      const text = lineByEnds.has(ends) ? "" : portsBeyond(exactPorts(client, server), otherPorts(client, server));
+  for (const grant of grants.filter(({ isImplied }) => !isImplied))
+    for (const [client, server] of changedPairs(grant, otherById.get(grant.id), clientOf, serverOf)) {
+      if (lineByEnds.size >= limit) return [...lineByEnds.values()];
+      const ends = `${endText(client.end)} → ${endText(server.end)}`;
+      const text = lineByEnds.has(ends) ? "" : changeText(client, server);
       if (text !== "") lineByEnds.set(ends, `${ends}: ${text}`);
     }
   return [...lineByEnds.values()];
 }
 
-/** Yields a rule's pairs of ends, except for the pairs that the rule's other version has with the same ports. */
-function* changedPairs(grant: Grant, other: Grant | undefined): Generator<[End, End]> {
+/**
+ * Yields the pairs of a grant's ends whose ports may have changed. A rule among thousands of devices has millions of
+ * pairs, so one pair is tried for all that have the same signatures.
+ */
+function* changedPairs(
+  grant: Grant,
+  other: Grant | undefined,
+  clientOf: (end: End) => Standing,
+  serverOf: (end: End) => Standing,
+): Generator<[Standing, Standing]> {
   const same = JSON.stringify(other?.ports) === JSON.stringify(grant.ports) ? other : undefined;
-  const isKept = (side: "from" | "to", { network, key }: End) =>
-    same?.[side].get(network.name)?.some((end) => end.key === key);
+  const isKept = (side: Side, { place, key }: End) => same?.[side].get(place)?.some((end) => end.key === key) === true;
   const servers = [...grant.to.values()].flat();
   const newServers = servers.filter((server) => !isKept("to", server));
-  for (const client of [...grant.from.values()].flat())
-    for (const server of isKept("from", client) ? newServers : servers) yield [client, server];
+  const changedByKind = new Map<string, Standing[]>();
+  for (const end of [...grant.from.values()].flat()) {
+    const candidates = isKept("from", end) ? newServers : servers;
+    if (candidates.length === 0) continue;
+    const client = clientOf(end);
+    const kind = `${candidates === servers} ${client.signature}`;
+    const changed = changedByKind.get(kind) ?? changedFor(client, candidates.map(serverOf));
+    changedByKind.set(kind, changed);
+    for (const server of changed) yield [client, server];
+  }
 }
 
-/** Returns a lookup of the ports that the grants allow between two ends. */
-function portsLookup(grants: readonly Grant[], matches: (own: End, asked: End) => boolean) {
-  const grantsByClient = new Map<string, Grant[]>();
-  return (client: End, server: End): Match["ports"] => {
-    const { name } = client.network;
-    const ofClient = grantsByClient.get(name) ?? grants.filter(({ from }) => from.has(name));
-    grantsByClient.set(name, ofClient);
-    const allowing = ofClient.filter(({ from, to }) => {
-      const target = to.get(server.network.name)?.find((end) => matches(end, server));
-      return target && from.get(name)?.some((end) => matches(end, client) && isCarried(end.network, target.network));
+/** Returns the servers for which the ports of this client, or of another client with its signature, have changed. */
+function changedFor(client: Standing, servers: readonly Standing[]): Standing[] {
+  const hasChangedBySignature = new Map<string, boolean>();
+  return servers.filter((server) => {
+    const { device } = server.end.network;
+    // A device has no connection with itself, so this pair says nothing about the others.
+    if (device !== undefined && device === client.end.network.device) return true;
+    const hasChanged = hasChangedBySignature.get(server.signature) ?? changeText(client, server) !== "";
+    hasChangedBySignature.set(server.signature, hasChanged);
+    return hasChanged;
+  });
+}
+
+function standingLookup(side: Side, grants: readonly Grant[], others: readonly Grant[]): (end: End) => Standing {
+  const ownByPlace = grantsByPlace(side, grants);
+  const othersByPlace = grantsByPlace(side, others);
+  const numberByGrant = new Map([...grants, ...others].map((grant, at) => [grant, at]));
+  const kindOf = ({ network, cidr }: End) => `${cidr.family} ${network.device !== undefined} ${network.peer_ids}`;
+  const standingByKey = new Map<string, Standing>();
+  const standingOf = (end: End): Standing => {
+    const endsIn = (grant: Grant) => grant[side].get(end.place) ?? [];
+    const own = (ownByPlace.get(end.place) ?? []).filter((grant) => endsIn(grant).some(({ key }) => key === end.key));
+    const contacts = (othersByPlace.get(end.place) ?? []).flatMap((grant): [Grant, Contact][] => {
+      const ends = endsIn(grant).filter(({ cidr }) => overlaps(cidr, end.cidr));
+      const cidrs = ends.map(({ cidr }) => cidr);
+      return ends.length === 0 ? [] : [[grant, { ends, isWhole: without(end.cidr, cidrs).length === 0 }]];
     });
-    return joinPorts(allowing.map(({ ports }) => ports));
+    const marks = contacts.map(([grant, { ends, isWhole }]) => [numberByGrant.get(grant), isWhole, ends.map(kindOf)]);
+    const signature = JSON.stringify([kindOf(end), own.map((grant) => numberByGrant.get(grant)), marks]);
+    return { end, own: new Set(own), others: new Map(contacts), signature };
+  };
+  return (end) => {
+    const standing = standingByKey.get(end.key) ?? standingOf(end);
+    standingByKey.set(end.key, standing);
+    return standing;
   };
 }
 
-const endText = ({ network: { name, device }, cidr }: End): string =>
-  name === device ? name : `${name} (${formatCidr(cidr)})`;
+function grantsByPlace(side: Side, grants: readonly Grant[]): Map<string, Grant[]> {
+  const byPlace = new Map<string, Grant[]>();
+  for (const grant of grants)
+    for (const place of grant[side].keys()) {
+      const atPlace = byPlace.get(place) ?? [];
+      atPlace.push(grant);
+      byPlace.set(place, atPlace);
+    }
+  return byPlace;
+}
+
+/** Returns the ports that only the ends' own state allows between them, or an empty text if there are none. */
+function changeText(client: Standing, server: Standing): string {
+  if (!isCarried(client.end.network, server.end.network)) return "";
+  const ports = joinPorts([...client.own].filter((grant) => server.own.has(grant)).map((grant) => grant.ports));
+  const shared = [...client.others].flatMap(([grant, from]) => {
+    const to = server.others.get(grant);
+    const isAllowed = to?.ends.some((target) => from.ends.some(({ network }) => isCarried(network, target.network)));
+    return to !== undefined && isAllowed ? [{ from, to, ports: grant.ports, isWhole: from.isWhole && to.isWhole }] : [];
+  });
+  const kept = joinPorts(shared.filter(({ isWhole }) => isWhole).map((one) => one.ports));
+  const text = portsBeyond(ports, kept);
+  if (text === "") return "";
+  const exceptions = shared.flatMap(({ from, to, ports: allowed, isWhole }) => {
+    const unchanged = isWhole ? "" : portsBeyond(commonPorts(ports, allowed), kept);
+    return unchanged === "" ? [] : `${partText(client.end, from)} → ${partText(server.end, to)}: ${unchanged}`;
+  });
+  const distinct = [...new Set(exceptions)];
+  const more = distinct.length > MAX_EXCEPTIONS ? [`${distinct.length - MAX_EXCEPTIONS} more parts`] : [];
+  return [text, ...distinct.slice(0, MAX_EXCEPTIONS), ...more].join(", but not ");
+}
+
+const endText = ({ name, network, cidr }: End): string =>
+  name === network.device ? name : `${name} (${formatCidr(cidr)})`;
+
+function partText(end: End, { ends, isWhole }: Contact): string {
+  const parts = isWhole ? [end.cidr] : ends.map(({ cidr }) => cidr).filter((cidr) => contains(end.cidr, cidr));
+  return parts.map(formatCidr).join();
+}
 
 function portsBeyond(ports: Match["ports"], others: Match["ports"]): string {
   if (others === undefined) return "";

@@ -27,6 +27,14 @@ export interface ForwardedDomain {
   readonly description?: string | undefined;
 }
 
+/** In place of a domain's servers: all gateways answer for the domain with the cluster's own names. No server has this name. */
+export const OWN_NAMES = "all";
+
+/** True if the domain is a second name for the cluster's domain. */
+export function answersItself({ to }: Pick<ForwardedDomain, "to">): boolean {
+  return to.length === 1 && to[0] === OWN_NAMES;
+}
+
 /** The domain of servers, devices and gateways, unless an operator has set another. ICANN reserves `internal` for private use. */
 export const DEFAULT_CLUSTER_DOMAIN = "arctic.internal";
 

@@ -33,7 +33,14 @@ export interface Gateway {
   readonly ignoresGatewayNames?: boolean;
   /** What the host's owner allows. `hostRules` is absent if the gateway is too old to be opened by a rule. */
   readonly exit_policy?:
-    | { readonly allowHost: readonly { readonly cidr: string }[]; readonly hostRules?: boolean | undefined }
+    | {
+        readonly allowHost: readonly {
+          readonly cidr: string;
+          readonly protocol?: string | undefined;
+          readonly port?: number | undefined;
+        }[];
+        readonly hostRules?: boolean | undefined;
+      }
     | undefined;
   /** The host's routes that lead neither to a connected network nor everywhere. */
   readonly routes?:

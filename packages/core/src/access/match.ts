@@ -96,6 +96,16 @@ export function joinPorts(lists: readonly Match["ports"][]): Match["ports"] {
   return joined;
 }
 
+/** Returns the ports that both lists have. `undefined` stands for every protocol. */
+export function commonPorts(one: Match["ports"], other: Match["ports"]): Match["ports"] {
+  if (one === undefined || other === undefined) return one ?? other;
+  return one.flatMap(({ protocol, first, last }) =>
+    other
+      .filter((range) => range.protocol === protocol && range.first <= last && first <= range.last)
+      .map((range) => ({ protocol, first: Math.max(first, range.first), last: Math.min(last, range.last) })),
+  );
+}
+
 /** True if the first network contains the second or equals it. */
 export function contains(outer: Cidr, { family, network, prefix }: Cidr): boolean {
   return outer.prefix <= prefix && isInCidr(outer, { family, value: network });

@@ -4,11 +4,13 @@ import type { ChangeEffects } from "@arctic/client/schema";
 import type { Access, AccessDifference, AnyDevice, ForwardedDomain, Gateways } from "@arctic/core/access";
 import { accessDifference } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
+import type { HostPorts } from "@arctic/core/internal";
 import { placeholdersFor } from "../devices/enrolled.ts";
 import { forwardersOf } from "../names/forwarding.ts";
 import { accessIn, connectable } from "../resources/access.ts";
 import type { State } from "../resources/state.ts";
 import { itemsOf } from "../resources/state.ts";
+import { hostPortsOf } from "./host-ports.ts";
 import { newNames, withReferencesRenamed } from "./planner.ts";
 import { reroutedBetween } from "./rerouting.ts";
 
@@ -18,6 +20,8 @@ export interface Surroundings {
   /** The most lines about opened and about closed access. */
   readonly limit?: number;
   readonly gateways?: Gateways;
+  /** Whether a client that may ping a network can ping its gateways. Default: true. */
+  readonly pingsGateways?: boolean;
   /** Returns the enrolled devices that count in a state. */
   enrolledIn?(state: State): readonly AnyDevice[];
   outdatedFilesIn?(state: State): ChangeEffects["outdated_files"];
@@ -35,7 +39,7 @@ export const NO_EFFECTS: ChangeEffects = {
 
 /** A rename has no effect. */
 export function effects(present: State, after: State, surroundings: Surroundings): ChangeEffects {
-  const { now, limit, gateways, outdatedFilesIn, refusalsOf } = surroundings;
+  const { now, limit, gateways, pingsGateways = true, outdatedFilesIn, refusalsOf } = surroundings;
   const before = underNewNames(present, after);
   // A placeholder must have the same address in both states.
   const groups = new Set([before, after].flatMap(({ delegatedGroups = [] }) => delegatedGroups));
@@ -50,7 +54,7 @@ export function effects(present: State, after: State, surroundings: Surroundings
   const rerouted = gateways ? reroutedBetween(was.access, is.access, gateways) : [];
   return {
     ...(rerouted.length > 0 && { rerouted }),
-    ...differenceOf(was, is, limit),
+    ...differenceOf(was, is, limit, hostPortsOf(gateways, pingsGateways)),
     broken: brokenRules(was.access, is.access, after),
     locked_out: lockedOut(before, after, surroundings),
     outdated_files: added(outdatedFilesIn?.(before), outdatedFilesIn?.(after)),
@@ -79,8 +83,8 @@ interface Allowed {
 }
 
 /** Returns the access that opens and closes between two states, including DNS to the servers of forwarded domains. */
-export function differenceOf(before: Allowed, after: Allowed, limit?: number): AccessDifference {
-  const { opens, closes } = accessDifference(before.access, after.access, limit);
+export function differenceOf(before: Allowed, after: Allowed, limit?: number, hostPorts?: HostPorts): AccessDifference {
+  const { opens, closes } = accessDifference(before.access, after.access, limit, hostPorts);
   const was = forwardingLines(before);
   const is = forwardingLines(after);
   const beyond = (lines: Map<string, string>, others: Map<string, string>) =>

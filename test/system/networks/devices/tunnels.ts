@@ -58,7 +58,7 @@ export function tunnelsOf(sites: Sites): Tunnels {
       const names = state.devices.filter(isDevice).flatMap(({ device }) => device?.name ?? []);
       for (const name of names.length === 0 ? [] : await outdatedDevices(cluster)) {
         // Only its owner can get a new file for an enrolled phone, which ignores the file's routes anyway.
-        if (!files.has(name)) continue;
+        if (!files.has(name) || !names.some((one) => one === name)) continue;
         const key = /^PrivateKey = .*/m.exec(files.get(name) ?? "")?.[0] ?? "";
         const printed = fileIn(await cluster.arctic(`devices update ${name} --new-file`));
         files.set(name, printed.replace(/^# PrivateKey.*/m, key));

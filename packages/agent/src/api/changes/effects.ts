@@ -56,6 +56,7 @@ export function effectsAt(peer: LocalPeer, before: State, after: State, now: num
     now,
     limit: MAX_EFFECTS + 1,
     gateways: gatewaysIn(peer.planSource()),
+    pingsGateways: peer.policy.pingsGateways,
     enrolledIn,
     outdatedFilesIn: (state) => outdatedFilesIn(peer, state, enrolledIn(state), now),
     refusalsOf: (access) => refusalsOfOldGateways(peer, access),

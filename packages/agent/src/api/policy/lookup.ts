@@ -1,7 +1,9 @@
 /** The first step of a trace to a name: asks this gateway's resolver, as a client would, and explains its answer. */
+
 import type { Hop, Trace } from "@arctic/client/schema";
 import { atItsSite } from "@arctic/core/access";
 import { formatAddress, isInCidr, parseAddress } from "@arctic/core/cidr";
+import { answersItself } from "@arctic/core/internal";
 import type { Lookup as Answer } from "@arctic/dataplane";
 import { fittingAddresses, forwardersOf, located, mappingOffsetOf } from "@arctic/planner";
 import { isUnknownCall } from "../../compat/dataplane.ts";
@@ -146,7 +148,7 @@ function failureText(peer: LocalPeer, name: string, status: Answer["status"] | u
   const isWithin = (domain: string): boolean => `.${name}`.endsWith(`.${domain}`);
   const isNegative = isDefinite(status);
   const absence = status === "NXDOMAIN" ? `there is no name ${name}` : `${name} has no address`;
-  if (isWithin(clusterDomain))
+  if (isWithin(clusterDomain) || domains.some((one) => answersItself(one) && isWithin(one.name)))
     return isNegative
       ? `${absence} at ${gateway}: see arctic names list`
       : `${resolverTitle(peer)} does not answer: see arctic status`;

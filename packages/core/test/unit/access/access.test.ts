@@ -4,6 +4,7 @@ import { describe, expect, it } from "vitest";
 import {
   Access,
   type Approval,
+  accessDifference,
   approvedRoutes,
   type Network,
   parsePorts,
@@ -117,6 +118,29 @@ it("a network without its holes has exactly the other addresses", () => {
       expect(without(whole, holes).filter((part) => isInCidr(part, one))).toHaveLength(isLeft ? 1 : 0);
     }),
   );
+});
+
+describe("the difference between two sets of rules", () => {
+  const difference = (before: Rule[], after: Rule[]) =>
+    accessDifference(new Access(NETWORKS, before), new Access(NETWORKS, after));
+
+  it("says that the first rule to the internet takes the site's own uplink", () => {
+    const rules = [rule("lyon", "internet", "tcp/443")];
+    const { opens, closes } = difference([], rules);
+    expect(opens).toEqual(["lyon (10.2.0.0/24) → internet (0.0.0.0/0): tcp/443"]);
+    expect(closes).toEqual([
+      "lyon (10.2.0.0/24) → its own uplink (0.0.0.0/0): all ports, but not 10.2.0.0/24 → 198.51.100.0/24: all ports",
+    ]);
+    expect(difference(rules, [])).toEqual({ opens: closes, closes: opens });
+  });
+
+  it("leaves out the part that another rule still allows", () => {
+    const part = rule("10.2.0.8/29", "hq", "tcp/443");
+    expect(difference([rule("lyon", "hq"), part], [part])).toEqual({
+      opens: [],
+      closes: ["lyon (10.2.0.0/24) → hq (10.1.0.0/24): all ports, but not 10.2.0.8/29 → 10.1.0.0/24: tcp/443"],
+    });
+  });
 });
 
 describe("ports and names as people write them", () => {
