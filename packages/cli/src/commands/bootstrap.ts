@@ -64,7 +64,7 @@ export default class BootstrapCommand extends ClusterCommand {
         "--reopen needs the cluster that may add the peer.",
         "Add --accept-key KEY, with the public key of a peer in that cluster. arctic cluster identity shows it there.",
       );
-    const session = await this.connect(flags);
+    const session = await this.connect(flags, "no_failover");
     const { peer_id } = await session.client.getIdentity();
     const client = boundTo(peer_id, session);
     const isCostly = await warnOfLostConfiguration(client, peer_id, "when another cluster adds this host");

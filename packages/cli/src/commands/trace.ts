@@ -34,6 +34,7 @@ import {
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { isEnded, pickPeer, pickService, withName } from "../session/pick.ts";
+import { targetOf } from "../session/target.ts";
 import type { Paint } from "../view/color.ts";
 import { say } from "../view/output.ts";
 
@@ -75,7 +76,8 @@ export default class Trace extends ClusterCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(Trace);
     const typed = targetFrom(args, flags.protocol);
-    const { client } = await this.connect(flags);
+    const session = await this.connect(flags);
+    const { client } = session;
     const [peers, devices = [], networks = []] = await Promise.all([
       client.allPeers(),
       unlessUnavailable(client.allDevicesWithEnrolled()),
@@ -85,7 +87,13 @@ export default class Trace extends ClusterCommand {
     const sampled = withSampleHosts(withAddresses(typed, devices, peers), networks, peers);
     for (const note of sampled.notes) say(note);
     const target = await withNamedClient(sampled, tracer, peers);
-    const entry = await entryPeer(client, { peers, devices, networks }, target, flags.peer);
+    const entry = await entryPeer(
+      client,
+      { peers, devices, networks },
+      target,
+      targetOf(session, flags, peers),
+      flags.peer !== undefined,
+    );
     const service = flags.service === undefined ? undefined : pickService(await client.allServices(), flags.service);
     const { source } = target;
     const request = {
@@ -145,7 +153,8 @@ async function entryPeer(
   client: Client,
   { peers, devices, networks: named }: Lists,
   { source }: Target,
-  asked: string | undefined,
+  usual: Peer,
+  isChosen: boolean,
 ) {
   if (source.type === "name") {
     const isPeer = peers.some(({ id }) => id === source.name) || withName(peers, source.name).length > 0;
@@ -154,9 +163,7 @@ async function entryPeer(
       next: "See arctic peers list, arctic devices list and arctic names list.",
     });
   }
-  const answering = asked === undefined ? peers.find(({ is_local }) => is_local) : pickPeer(peers, asked);
-  if (answering === undefined) throw new Error("the answering peer is not in its own list of peers");
-  if (source.type === "any" || asked !== undefined) return answering;
+  if (source.type === "any" || isChosen) return usual;
   const gateway = gatewayFor(
     source.address,
     [...named, ...devices.map(atSessionGateway).flatMap(networksOfDevice)],
@@ -168,7 +175,7 @@ async function entryPeer(
     peer: answer.peer,
     cidrs: answer.type === "answer" ? answer.value.networks.map(({ cidr }) => cidr) : [],
   }));
-  return entryFor(source.address, networks) ?? answering;
+  return entryFor(source.address, networks) ?? usual;
 }
 
 function tracerOf(client: Client, peers: readonly Peer[]) {

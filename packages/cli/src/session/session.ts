@@ -41,10 +41,10 @@ export interface Session {
 }
 
 /**
- * A `public` session sends no secret, so it accepts an unknown certificate. A `no_failover` session is for removing the
- * answering peer itself, so no other peer may answer in its place.
+ * A `public` session sends no secret, so it accepts an unknown certificate. A `no_failover` session calls only the
+ * default peer, for commands that cannot be relayed. `public_no_failover` is both.
  */
-export type SessionKind = "authenticated" | "public" | "no_failover";
+export type SessionKind = "authenticated" | "public" | "no_failover" | "public_no_failover";
 
 /**
  * Opens a client. Flags override the environment, which overrides the configuration. Without a configured cluster, root
@@ -58,12 +58,13 @@ export async function openSession(given: SessionFlags, kind: SessionKind): Promi
   // If the configuration has this endpoint, use that cluster's credential and certificate.
   const cluster = (flags.url === undefined ? undefined : clusterAt(config, flags.url)?.cluster) ?? current;
   const known = flags.url === undefined ? endpointsOfCluster(cluster, configPath) : [flags.url];
-  const isPinned = kind === "no_failover" && flags.peer === undefined && flags.url === undefined;
+  const isPinned = kind.endsWith("no_failover") && flags.peer === undefined && flags.url === undefined;
   const endpoints = (isPinned ? clusterAt(config, known[0] ?? "")?.peer.endpoints : undefined) ?? known;
   const timeoutMs = timeoutMsOf(flags, config);
-  const auth: ClientAuth = kind === "public" ? { type: "none" } : authOf(flags, cluster);
+  const isPublic = kind.startsWith("public");
+  const auth: ClientAuth = isPublic ? { type: "none" } : authOf(flags, cluster);
   const acceptTimeoutMs = acceptTimeoutMsOf(flags, config);
-  const trust = await trustOf(flags, cluster, endpoints, { timeoutMs, acceptTimeoutMs }, kind);
+  const trust = await trustOf(flags, cluster, endpoints, { timeoutMs, acceptTimeoutMs }, isPublic);
   const client = openClient({ endpoints, auth, timeoutMs, acceptTimeoutMs, trust });
   const answering = flags.peer === undefined ? undefined : await peerNamed(client, flags.peer);
   return {
@@ -168,18 +169,18 @@ async function trustOf(
   cluster: KnownCluster | undefined,
   endpoints: readonly string[],
   { timeoutMs, acceptTimeoutMs }: { readonly timeoutMs: number; readonly acceptTimeoutMs: number },
-  kind: SessionKind,
+  isPublic: boolean,
 ): Promise<Trust | undefined> {
   const parsed = endpoints.map(checkedEndpoint);
   const given = givenTrust(flags);
   if (given !== undefined) return given;
-  const isPublicElsewhere = kind === "public" && flags.url !== undefined;
+  const isPublicElsewhere = isPublic && flags.url !== undefined;
   if (cluster !== undefined && !isPublicElsewhere) return trustOfCluster(cluster);
   const [first] = parsed;
   if (first === undefined || parsed.every((endpoint) => !endpoint.isTls)) return undefined;
   await requireListening(first.text, timeoutMs, acceptTimeoutMs);
   const shown = await fetchTlsFingerprint(first.text, timeoutMs);
-  if (kind === "public") return pinned(shown);
+  if (isPublic) return pinned(shown);
   throw new Failure(
     EXIT.configuration,
     "TLS_UNKNOWN",

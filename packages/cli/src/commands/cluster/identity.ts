@@ -9,7 +9,7 @@ export default class ClusterIdentity extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterIdentity);
-    const { client } = await this.connect(flags, "public");
+    const { client } = await this.connect(flags, "public_no_failover");
     const identity = await client.getIdentity();
     this.print(flags, identity, () =>
       fields([

@@ -21,7 +21,7 @@ export default class ClusterInit extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterInit);
-    const session = await this.connect(flags);
+    const session = await this.connect(flags, "no_failover");
     if (flags.force && session.cluster !== undefined) requireWritable(session.configPath);
     if (flags.force) {
       // The agent refuses a peer that has other members, so such a peer loses nothing.

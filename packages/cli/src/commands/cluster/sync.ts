@@ -1,4 +1,5 @@
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { clientOfTarget } from "../../session/target.ts";
 import { countText } from "../../view/format.ts";
 
 export default class ClusterSync extends ClusterCommand {
@@ -7,7 +8,7 @@ export default class ClusterSync extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(ClusterSync);
-    const { client } = await this.connect(flags);
+    const client = await clientOfTarget(await this.connect(flags), flags);
     const reply = await client.sync();
     this.print(flags, reply, () => `Started a gossip round with ${countText(reply.linked_peers, "connected peer")}.`);
   }

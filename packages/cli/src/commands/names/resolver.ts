@@ -3,6 +3,7 @@ import { Flags } from "@oclif/core";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfDnsClients } from "../../session/losses.ts";
+import { clientOfTarget } from "../../session/target.ts";
 import { fields } from "../../view/table.ts";
 
 export default class NamesResolver extends ClusterCommand {
@@ -17,7 +18,7 @@ export default class NamesResolver extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(NamesResolver);
-    const { client } = await this.connect(flags);
+    const client = await clientOfTarget(await this.connect(flags), flags);
     if (flags.on || flags.off) {
       const is_off = flags.off === true;
       if (is_off && (await warnOfDnsClients(client))) await confirm("Turn the resolver off?", flags);

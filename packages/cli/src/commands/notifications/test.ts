@@ -1,5 +1,6 @@
 import { EXIT } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { clientOfTarget } from "../../session/target.ts";
 import { oneLine } from "../../view/table.ts";
 
 export default class NotificationsTest extends ClusterCommand {
@@ -10,7 +11,7 @@ export default class NotificationsTest extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(NotificationsTest);
-    const { client } = await this.connect(flags);
+    const client = await clientOfTarget(await this.connect(flags), flags);
     const result = await client.testWebhook();
     const { name, peer_id, is_delivered, reason, answer } = result;
     const outcome = is_delivered

@@ -5,8 +5,9 @@ import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { isEnded, pickPeer, warnOfNamesakes } from "../../session/pick.ts";
-import type { Session } from "../../session/session.ts";
+import { pickPeer, warnOfNamesakes } from "../../session/pick.ts";
+import type { Session, SessionFlags } from "../../session/session.ts";
+import { targetOf } from "../../session/target.ts";
 import { say } from "../../view/output.ts";
 import { namesOf, serviceText } from "../../view/services.ts";
 
@@ -51,18 +52,18 @@ export default class ServicesCreate extends ClusterCommand {
     const routes = hasRoute ? [routeFrom({ priority, weight, source_cidr, dest_cidr })] : [];
     const session = await this.connect(flags);
     const peers = await session.client.allPeers();
-    if (flags["source-peer"] === undefined && flags.peer === undefined) requireUsualPeer(session, peers);
+    const source =
+      flags["source-peer"] === undefined ? usualSource(session, flags, peers) : pickPeer(peers, flags["source-peer"]);
     // If two commands choose the same free name concurrently, `ifNew` makes one of them fail.
     const client = fields.name === undefined ? session.client.ifNew() : session.client;
     const target = pickPeer(peers, flags["target-peer"]);
-    const source = flags["source-peer"] === undefined ? undefined : pickPeer(peers, flags["source-peer"]).id;
     const services = await client.allServices();
     const service = await client.createService({
       ...fields,
       name: fields.name ?? freeName(`to-${target.name}`, services),
       routes,
       target_peer_id: target.id,
-      source_peer_id: source,
+      source_peer_id: source.id,
     });
     warnOfNamesakes("service", service, services);
     this.print(flags, service, () => serviceText(service, namesOf(peers)));
@@ -77,9 +78,9 @@ export default class ServicesCreate extends ClusterCommand {
  * Throws a usage failure if another peer answered because the configuration's default peer is down. The operator did
  * not intend that other peer as the source.
  */
-function requireUsualPeer({ cluster }: Session, peers: readonly Peer[]): void {
-  const usual = peers.find(({ id }) => id === (cluster?.default_peer ?? cluster?.peers[0]?.peer_id));
-  if (usual === undefined || usual.is_local || isEnded(usual) || usual.api_access === "internal") return;
+function usualSource(session: Session, flags: Pick<SessionFlags, "peer">, peers: readonly Peer[]): Peer {
+  const usual = targetOf(session, flags, peers);
+  if (usual.is_local) return usual;
   throw usageFailure(
     `${usual.name} does not answer, so the source peer is not clear.`,
     "Specify it with --source-peer.",
