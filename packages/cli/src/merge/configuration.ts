@@ -9,6 +9,7 @@ import {
   DEVICE_RESOLVER_ADDRESS,
   MOST,
 } from "@arctic/core/access";
+import { answersItself, OWN_NAMES } from "@arctic/core/internal";
 import type { ItemByType } from "@arctic/planner";
 import {
   accessIn,
@@ -67,7 +68,8 @@ export function carriedConfiguration(
       subject.type === "rule"
         ? carriedRule(subject.settings as Rule, youngerAccess, theirs, notes).map((rule) => subjectOf("rule", rule))
         : subject,
-    );
+    )
+    .concat(youngerDomain(older, younger, notes));
   const clashing = carried.filter(({ type, settings }) => {
     const other = presentByTitle.get(titleOf({ type, settings }));
     return other && !resourceOf(type)?.isLock && isChanging({ type, present: other, wanted: settings });
@@ -89,8 +91,6 @@ export function carriedConfiguration(
   });
   const steps = diffToStored(present, { ...added, subjects: [...added.subjects, ...kept] });
   const merged = accessIn(apply(present, steps));
-  if (hasNames(younger) && domainOf(younger) !== mergedDomain(older, younger))
-    notes.push(`The names under ${domainOf(younger)} will be under ${domainOf(older)}.`);
   return {
     changes: changesOf(steps).map((change) =>
       change.type === "device" ? { ...change, issued_file: younger.facts.issued_files[change.name] } : change,
@@ -129,6 +129,18 @@ function mergedDomain(older: Side, younger: Side): string {
   return domainOf(isCarriedOver("cluster_domain", older) ? younger : older);
 }
 
+/** Returns the domain that keeps the younger cluster's names answering, if the merged cluster has another domain. */
+function youngerDomain(older: Side, younger: Side, notes: string[]): State["subjects"] {
+  const name = domainOf(younger);
+  if (!hasNames(younger) || name === mergedDomain(older, younger)) return [];
+  const isForwarded = older.policy.domains.some((domain) => domain.name === name && !answersItself(domain));
+  const outcome = isForwarded
+    ? `only under ${domainOf(older)}, because ${older.name} forwards ${name}`
+    : `under ${domainOf(older)}, too`;
+  notes.push(`The names under ${name} will be ${outcome}.`);
+  return isForwarded ? [] : [subjectOf("domain", { name, to: [OWN_NAMES], reverse: false })];
+}
+
 function hostsIn({ policy }: Side): PeerId[] {
   return subjectsIn(policy).flatMap(({ settings }) => peersIn(settings)) as PeerId[];
 }
@@ -139,18 +151,21 @@ function hasNames({ policy }: Side): boolean {
 
 /** Returns the overrides that keep a device's file the same under the older cluster's defaults. */
 function pinnedSettings(device: Device, older: Side, younger: Side, endpoint: string | undefined): DeviceSettings {
-  if (isCarriedOver("defaults", older)) return {};
   const dns = hasNames(younger) ? [DEVICE_RESOLVER_ADDRESS] : [];
   const usesResolver = (device.dns ?? younger.defaults.dns ?? dns).includes(DEVICE_RESOLVER_ADDRESS);
   const builtIn = {
     routes: [],
     dns,
-    search_domains: usesResolver ? [mergedDomain(older, younger)] : [],
+    search_domains: usesResolver ? [domainOf(younger)] : [],
     mtu: DEFAULT_DEVICE_MTU,
     endpoint,
   };
+  const hasOtherDefault = (field: keyof typeof builtIn): boolean =>
+    !isCarriedOver("defaults", older) &&
+    JSON.stringify(older.defaults[field]) !== JSON.stringify(younger.defaults[field]);
+  const hasOtherDomain = usesResolver && domainOf(younger) !== mergedDomain(older, younger);
   const fields = (Object.keys(builtIn) as (keyof typeof builtIn)[]).filter(
-    (field) => JSON.stringify(older.defaults[field]) !== JSON.stringify(younger.defaults[field]),
+    (field) => hasOtherDefault(field) || (field === "search_domains" && hasOtherDomain),
   );
   return Object.fromEntries(fields.map((field) => [field, device[field] ?? younger.defaults[field] ?? builtIn[field]]));
 }

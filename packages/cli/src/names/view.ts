@@ -1,5 +1,6 @@
 import type { DnsName, Domain, Server } from "@arctic/client";
 import type { ForwardedDomain } from "@arctic/core/access";
+import { answersItself } from "@arctic/core/internal";
 import type { Paint } from "../view/color.ts";
 import { table } from "../view/table.ts";
 
@@ -10,6 +11,7 @@ export function serverText({ full_name, addresses, aliases = [] }: Server): stri
 
 /** Describes where a domain is forwarded, for example `to 10.1.0.5, with the reverse zones`. */
 export function forwardingText({ to, reverse }: Pick<ForwardedDomain, "to" | "reverse">): string {
+  if (answersItself({ to })) return "to the cluster's own names";
   return `to ${to.join(",")}${reverse ? ", with the reverse zones" : ""}`;
 }
 

@@ -30,5 +30,7 @@ export const RESOLVER_FAULTS = {
     upstream: ({ server }: Facts<"server">) =>
       `it resolves no public names, because its own resolver ${server} forwards them back to it: name a resolver that does not use this gateway in ARCTIC_DNS_UPSTREAMS, or make ${server} forward only Arctic's domains`,
   },
+  reverse_loop: ({ domain, server }: Facts<"domain" | "server">) =>
+    `the DNS server ${server} lacks a reverse zone, and forwards it back to Arctic, so the gateway no longer asks it for that zone: create a reverse zone for each network there, or run arctic names forward ${domain} --no-reverse`,
   answered_by_resolver: () => "the gateway's own resolver answers it, and needs no rule",
 } satisfies FaultTable;

@@ -1,7 +1,9 @@
 /** Adds, changes and deletes named servers and forwarded domains, and sets the cluster domain. */
+
 import type { ClusterDomain, Domain, Server } from "@arctic/client";
 import { parseAddress } from "@arctic/core/cidr";
 import {
+  answersItself,
   DNS_LIMITS,
   fieldsOf,
   POLICY_FIELDS,
@@ -104,7 +106,9 @@ export function DomainForm({ state, clusterDomain, name }: FormProps) {
     };
     return {
       item: { type: "domain", name },
-      notes: [`Every gateway forwards ${name} to ${body.to.join(", ")}.`],
+      notes: [
+        `Every gateway forwards ${name} to ${answersItself(body) ? "the cluster's own names" : body.to.join(", ")}.`,
+      ],
       path: pathOf("domain", name),
       body,
     };

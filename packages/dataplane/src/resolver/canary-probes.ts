@@ -2,12 +2,14 @@
  * Asks other DNS servers for canaries at regular intervals. One query shows whether a server is alive, and whether it
  * forwards that name to Arctic.
  */
-import type { Lookup, LookupRequest } from "../plan/contract/lookup.ts";
+import type { Lookup } from "../plan/contract/lookup.ts";
 import { CANARY_ADDRESS } from "./configuration.ts";
 
 export interface Probe {
   readonly server: string;
   readonly canary: string;
+  /** If present, a server that has the resolver's own SOA record for this zone counts as knowing the canary. */
+  readonly orZone?: string;
   /** The pause after an answer. A silent server is asked six times as often. */
   readonly everyMs: number;
 }
@@ -28,10 +30,10 @@ interface ProbeState {
 }
 
 export class CanaryProbes {
-  readonly #query: (server: string, request: LookupRequest) => Promise<Lookup>;
+  readonly #query: (probe: Probe) => Promise<Lookup>;
   #stateByKey = new Map<string, ProbeState>();
 
-  constructor(query: (server: string, request: LookupRequest) => Promise<Lookup>) {
+  constructor(query: (probe: Probe) => Promise<Lookup>) {
     this.#query = query;
   }
 
@@ -62,7 +64,7 @@ export class CanaryProbes {
       const isJoining = state.misses === 0 && Number.isFinite(state.endedAt) && dueIntervals.includes(probe.everyMs);
       if (!isJoining && !isDue(probe, state)) return;
       state.endedAt = Number.POSITIVE_INFINITY;
-      const { status, addresses } = await this.#query(probe.server, { name: probe.canary });
+      const { status, addresses } = await this.#query(probe);
       state.endedAt = now();
       state.misses = status === "NOERROR" || status === "NXDOMAIN" ? 0 : state.misses + 1;
       if (state.misses === 0) state.exists = status === "NOERROR";

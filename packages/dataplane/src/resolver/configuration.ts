@@ -5,6 +5,8 @@
  * One dnsmasq answers the clients. The options `--alias` and `--strict-order` would apply to all its servers, so each
  * set of them has a further dnsmasq behind the first. Another dnsmasq holds the records that must override
  * only their own names, because a hosts file also answers reverse lookups, and has no wildcards.
+ *
+ * Only the answers of forwarded domains are cached. dnsmasq's cache would drop the flag AD of a public answer.
  */
 
 import { createHash } from "node:crypto";
@@ -44,12 +46,17 @@ const COMMON_OPTIONS = [
   "--group=",
   "--no-hosts",
   "--no-resolv",
+  // Pass on the upstream's verdict about DNSSEC, as the clients got it without the gateway.
+  "--proxy-dnssec",
   // A directory lets resolvers remember a missing name for an hour, even after its computer has registered it.
   "--no-negcache",
   `--dns-forward-max=${MAX_PENDING_QUERIES}`,
   // Larger answers take TCP instead of fragments. This is the default only since 2.89.
   "--edns-packet-max=1232",
 ];
+
+const CACHE = "--cache-size=5000";
+const NO_CACHE = "--cache-size=0";
 
 /** Options that need 2.90. A query to a dead forwarder holds a TCP connection for long, and the default is 20. */
 export const RECENT_OPTIONS: readonly string[] = ["--max-tcp-connections=200"];
@@ -75,6 +82,8 @@ export interface ResolverSettings {
   readonly outside: readonly string[];
   /** The peers' names that those servers know. Any other stays with its domain while that has a working server. */
   readonly publicEndpoints?: readonly string[];
+  /** The servers that forward a reverse zone back to Arctic, by zone. */
+  readonly reverseLoops?: Readonly<Record<string, readonly string[]>>;
   /** A canary outside every domain of the plan. */
   readonly publicCanary: string;
 }
@@ -97,12 +106,14 @@ type NameRecord = PlanResolver["records"][number];
 
 /**
  * Returns the processes to run. The one that answers the clients comes last.
- * @param hasPatterns false before 2.86. Such a dnsmasq asks its servers in reverse order, and cannot tell a name from its subdomains.
+ * @param minorVersion of dnsmasq. Before 2.86, it asks its servers in reverse order, and cannot tell a name from its
+ * subdomains. Before 2.87, it cannot override only a name's addresses.
  */
 export function dnsmasqSetups(
-  { plan, upstreams, outside, publicEndpoints = [], publicCanary }: ResolverSettings,
-  hasPatterns: boolean,
+  { plan, upstreams, outside, publicEndpoints = [], reverseLoops = {}, publicCanary }: ResolverSettings,
+  minorVersion: number,
 ): DnsmasqSetup[] {
+  const hasPatterns = minorVersion >= 86;
   const { domain, forwards, aliases = [], endpoints = [] } = plan;
   const zoneOf = (name: string) =>
     forwards.filter((one) => isWithin(name, one.domain)).sort((a, b) => b.domain.length - a.domain.length)[0];
@@ -119,12 +130,6 @@ export function dnsmasqSetups(
     if (name.startsWith("*.")) return "wild";
     return addresses.some(isReversed) || (hasPatterns && !(isOwnDomain && isWithin(name, domain))) ? "exact" : "plain";
   });
-  // Without `--local`, a query for another type would be told that the name does not exist.
-  const wildOptions = wild.flatMap(({ name, addresses }) => [
-    `--local=/${name.slice(2)}/`,
-    ...addresses.map((one) => `--address=/${name.slice(2)}/${one}`),
-  ]);
-  const overrides = backend(["--local=/#/", ...wildOptions], hostLines(exact), []);
   const subdomainsOf = (name: string): Delegation[] => {
     const isOurs = (isOwnDomain && isWithin(name, domain)) || wild.some((one) => isWithin(name, one.name.slice(2)));
     if (isOurs || !hasPatterns) return [];
@@ -132,60 +137,108 @@ export function dnsmasqSetups(
     return [{ ...(forward ? delegationOf(forward) : { servers: ["#"] }), zone: `*.${name}` }];
   };
 
-  const canaries = [canaryIn(domain), ...forwards.map((one) => canaryIn(one.domain)), publicCanary];
+  const reverseZones = forwards.flatMap((forward) => reverseZonesIn(forward).map((zone) => ({ zone, forward })));
+  const zones = [domain, ...forwards.map((one) => one.domain), ...reverseZones.map(({ zone }) => zone)];
+  const canaries = [...zones.map(canaryIn), publicCanary];
   const hosts = [...hostLines(plain), ...canaries.map((name) => `${CANARY_ADDRESS} ${name}`)];
-  const delegations: Delegation[] = [
-    ...exact.flatMap(({ name }) => [{ zone: name, servers: overrides.servers }, ...subdomainsOf(name)]),
-    ...wild.map(({ name }) => ({ zone: hasPatterns ? name : name.slice(2), servers: overrides.servers })),
-    ...forwards.map(delegationOf),
-    ...forwards.flatMap(({ reverse, servers }) =>
-      reverse.flatMap((text) => reverseZonesOf(parseCidr(text) as Cidr)).map((zone) => ({ zone, servers })),
-    ),
+  const usual = [...forwards.map(delegationOf), { servers: upstreams }];
+  const special: Delegation[] = [
+    ...exact.flatMap(({ name }) => subdomainsOf(name)),
+    ...reverseZones.flatMap(({ zone, forward }) => {
+      const servers = forward.servers.filter((server) => !reverseLoops[zone]?.includes(server));
+      return servers.length === 0 && forward.servers.length > 0 ? [] : { zone, servers };
+    }),
     ...endpoints
       .filter((name) => publicEndpoints.includes(name) || zoneOf(name)?.servers.length === 0)
       .filter((name) => !exact.some((one) => one.name === name))
       .flatMap((zone) => [{ zone, servers: outside }, ...subdomainsOf(zone)]),
-    { servers: upstreams },
   ];
-  const { backends, lines } = distribute(delegations, hasPatterns);
-  const servers = [...(isOwnDomain ? [`server=/${domain}/`] : []), ...lines];
-  const options = [...COMMON_OPTIONS, `--port=${RESOLVER_PORT}`, "--cache-size=5000"];
+  const { backends, linesFor } = distribute([...special, ...usual], hasPatterns);
+  const usualLines = [...(isOwnDomain ? [`server=/${domain}/`] : []), ...linesFor(usual)];
+  const overriding =
+    minorVersion >= 87
+      ? addressOverrides(exact, wild, usualLines, [
+          ...(isOwnDomain ? [domain] : []),
+          ...forwards.map((one) => one.domain),
+        ])
+      : wholeOverrides(exact, wild);
+  const overridden = [
+    ...exact.map(({ name }) => name),
+    ...wild.map(({ name }) => (hasPatterns ? name : name.slice(2))),
+  ].map((zone) => ({ zone, servers: overriding.at(-1)?.servers ?? [] }));
+  const servers = [...linesFor([...overridden, ...special]), ...usualLines];
+  const options = [...COMMON_OPTIONS, `--port=${RESOLVER_PORT}`, NO_CACHE];
   return [
     ...backends,
-    ...(exact.length + wild.length > 0 ? [overrides] : []),
+    ...(overridden.length > 0 ? overriding : []),
     { name: "front", options, files: { hosts: textOf(hosts), servers: textOf(servers) } },
   ];
 }
 
-/** Returns a dnsmasq for each set of options that the delegations need, and the lines for the dnsmasq in front of them. */
+const wildAddressOptions = (wild: readonly NameRecord[]): string[] =>
+  wild.flatMap(({ name, addresses }) => addresses.map((one) => `--address=/${name.slice(2)}/${one}`));
+
+/**
+ * Returns two processes that override the records' addresses, and leave every other type to the usual servers. The last
+ * one answers, and asks the first for the rest. A name must not get a public address of a family that its record lacks, so
+ * the first process answers such a query with the null address, which the last one removes.
+ * @param zones the domains that `usualLines` name
+ */
+function addressOverrides(
+  exact: readonly NameRecord[],
+  wild: readonly NameRecord[],
+  usualLines: readonly string[],
+  zones: readonly string[],
+): Backend[] {
+  const nulls = ["#", ...zones].map((zone) => `--address=/${zone}/#`);
+  const rest = backend(nulls, [], usualLines);
+  const options = ["--filter-A", "--filter-AAAA", ...wildAddressOptions(wild)];
+  return [
+    rest,
+    backend(
+      options,
+      hostLines(exact),
+      rest.servers.map((server) => `server=${server}`),
+    ),
+  ];
+}
+
+/** Returns the process that answers for the records' names alone, with no record of another type. */
+function wholeOverrides(exact: readonly NameRecord[], wild: readonly NameRecord[]): Backend[] {
+  // Without `--local`, a query for another type would be told that the name does not exist.
+  const locals = ["#", ...wild.map(({ name }) => name.slice(2))].map((zone) => `--local=/${zone}/`);
+  return [backend([...locals, ...wildAddressOptions(wild)], hostLines(exact), [])];
+}
+
+/** Returns a dnsmasq for each set of options that the delegations need, and the lines for a dnsmasq in front of them. */
 function distribute(
   delegations: readonly Delegation[],
   keepsOrder: boolean,
-): { backends: DnsmasqSetup[]; lines: string[] } {
+): { backends: DnsmasqSetup[]; linesFor: (some: readonly Delegation[]) => string[] } {
   const linesOf = ({ zone, servers }: Delegation): string[] => {
     const last = servers.length === 0 ? FAILING_ADDRESS : TRUNCATING_ADDRESS;
     const all = servers.length === 1 ? servers : [...servers, `${last}#${TRANSLATOR_PORT}`];
     return (keepsOrder ? all : all.toReversed()).map((one) => `server=${zone === undefined ? "" : `/${zone}/`}${one}`);
   };
-  const byOptions = Map.groupBy(delegations, ({ servers, options = [] }) =>
-    [...options, ...(servers.length > 1 ? ["--strict-order"] : [])].join(" "),
+  const optionsOf = ({ servers, options = [] }: Delegation): string =>
+    [...options, ...(servers.length > 1 ? ["--strict-order"] : [])].join(" ");
+  const backendByOptions = new Map(
+    [...Map.groupBy(delegations, optionsOf)]
+      .filter(([options]) => options !== "")
+      .map(([options, own]) => [options, backend(options.split(" "), [], own.flatMap(linesOf))]),
   );
-  const backends: DnsmasqSetup[] = [];
-  const lines = [...byOptions].flatMap(([options, own]) => {
-    if (options === "") return own.flatMap(linesOf);
-    const { servers, ...setup } = backend(options.split(" "), [], own.flatMap(linesOf));
-    backends.push(setup);
-    return own.flatMap((one) => linesOf({ ...one, servers }));
-  });
-  return { backends, lines };
+  return {
+    backends: [...backendByOptions.values()],
+    linesFor: (some) =>
+      some.flatMap((one) => linesOf({ ...one, servers: backendByOptions.get(optionsOf(one))?.servers ?? one.servers })),
+  };
 }
 
+/** `servers` names the process itself, as another process dials it. */
+type Backend = DnsmasqSetup & { readonly servers: readonly string[] };
+
 /** A dnsmasq at a loopback address. The address follows from its options, so that it stays the same after a restart. */
-function backend(
-  own: readonly string[],
-  hosts: readonly string[],
-  servers: readonly string[],
-): DnsmasqSetup & { servers: string[] } {
+function backend(own: readonly string[], hosts: readonly string[], servers: readonly string[]): Backend {
   const number = 1 + (createHash("sha256").update(own.join()).digest().readUInt32BE() % 0xfe00);
   const address = `127.61.${number >> 8}.${number & 0xff}`;
   return {
@@ -195,7 +248,7 @@ function backend(
       `--port=${TRANSLATOR_PORT}`,
       `--listen-address=${address}`,
       "--bind-interfaces",
-      "--cache-size=0",
+      ...(own.includes(CACHE) ? [] : [NO_CACHE]),
       ...own,
     ],
     files: { hosts: textOf(hosts), servers: textOf(servers) },
@@ -206,13 +259,21 @@ function backend(
 const delegationOf = ({ domain, servers, aliases }: PlanForward): Delegation => ({
   zone: domain,
   servers,
-  options: aliases.map(({ real, mapped }) => `--alias=${addressOf(real)},${addressOf(mapped)},${netmaskOf(real)}`),
+  options: [
+    CACHE,
+    ...aliases.map(({ real, mapped }) => `--alias=${addressOf(real)},${addressOf(mapped)},${netmaskOf(real)}`),
+  ],
 });
 
 const hostLines = (records: readonly NameRecord[]): string[] =>
   records.flatMap(({ name, addresses }) => addresses.map((address) => `${address} ${name}`));
 
 const isWithin = (name: string, domain: string): boolean => `.${name}`.endsWith(`.${domain}`);
+
+/** Returns the reverse zones for which a domain's servers answer. */
+export function reverseZonesIn({ reverse }: Pick<PlanForward, "reverse">): string[] {
+  return reverse.flatMap((text) => reverseZonesOf(parseCidr(text) as Cidr));
+}
 
 /**
  * Returns the reverse zones that together cover exactly this network. dnsmasq's `rev-server` accepts every prefix

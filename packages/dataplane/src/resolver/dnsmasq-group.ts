@@ -70,7 +70,7 @@ export class DnsmasqGroup {
     this.#program ??= await findDnsmasq(this.#runner);
     const program = this.#program;
     if (program === undefined) return fault("resolver_failed", { cause: "no_program" });
-    const setups = dnsmasqSetups(settings, program.hasPatterns);
+    const setups = dnsmasqSetups(settings, program.minorVersion);
     for (const { name, options, files } of setups) {
       const dnsmasq = this.#byName.get(name) ?? new Dnsmasq(name, options);
       this.#byName.set(name, dnsmasq);

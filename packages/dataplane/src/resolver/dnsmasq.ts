@@ -40,8 +40,8 @@ function ownPrefix(): string {
 export interface DnsmasqProgram {
   /** The arguments with which `setpriv` starts dnsmasq. */
   readonly command: readonly string[];
-  /** True since 2.86, which has wildcards in domains, and keeps servers in the given order. */
-  readonly hasPatterns: boolean;
+  /** The number after "2.". */
+  readonly minorVersion: number;
 }
 
 /** Returns undefined if dnsmasq is not installed. */
@@ -55,7 +55,7 @@ export async function findDnsmasq(runner: Runner): Promise<DnsmasqProgram | unde
   const options = code === 0 ? RECENT_OPTIONS : EARLIER_OPTIONS;
   const [, minor = Infinity] = / 2\.(\d+)/.exec((await runner.run(["dnsmasq", "--version"])).stdout) ?? [];
   const command = [...rights, "--no-new-privs", ...withoutSysAdmin(), "dnsmasq", ...options];
-  return { command, hasPatterns: Number(minor) >= 86 };
+  return { command, minorVersion: Number(minor) };
 }
 
 /** Kills this host's dnsmasq processes, including those for TCP connections, and removes their files. */

@@ -65,7 +65,15 @@ export function questionsFor(site: ResolverSite, outcomeOf: OutcomeOf): Question
   });
   return [
     { ...forCluster, server, fault: fault("resolver_failed", { cause: "wrong_answer", server }) },
-    ...taken.slice(0, 1).map((address) => ({ ...forCluster, server: address, fault: portTaken(site, address) })),
+    ...taken.slice(0, 1).flatMap((address) => {
+      const asked = { ...forCluster, server: address, fault: portTaken(site, address) };
+      // That program may also ask a domain's servers itself. A canary that it does not forward goes to the internet.
+      const everyMs = profileOf({ isMetered }).dnsProbeEveryMs;
+      const working = domainsElsewhere(site).filter((domain) =>
+        ofZones.some(({ canary }) => canary === `${LABEL}.${domain}`),
+      );
+      return [asked, ...working.map((domain) => ({ ...asked, canary: canaryIn(domain), orZone: domain, everyMs }))];
+    }),
     ...(expectsPublic ? [questionIn("example.org", profileOf({ isMetered }).dnsProbeEveryMs, ofPublic)] : []),
     ...ofZones,
   ];
@@ -74,12 +82,18 @@ export function questionsFor(site: ResolverSite, outcomeOf: OutcomeOf): Question
 /** If the first question fails, the resolver itself does not answer, and the other questions fail for that reason. */
 export function faultsFrom(questions: readonly Question[], outcomeOf: OutcomeOf): Fault<HostFaultCode>[] {
   const failed = questions.filter((question) => (outcomeOf(question) ?? question.expected) !== question.expected);
-  return (failed[0] === questions[0] ? failed.slice(0, 1) : failed).map((question) => question.fault);
+  return [...new Set((failed[0] === questions[0] ? failed.slice(0, 1) : failed).map((question) => question.fault))];
 }
 
-function portTaken({ forwarding, taken }: ResolverSite, address: string): Fault<HostFaultCode> {
-  const { domain, forwards } = forwarding.served;
-  const elsewhere = forwards.filter(({ servers }) => !servers.some((server) => taken.includes(server)));
-  const domains = [domain, ...elsewhere.map((forward) => forward.domain)].slice(0, MAX_DOMAINS_IN_ADVICE).join(" ");
+/** The forwarded domains that the program with port 53 does not serve itself. */
+function domainsElsewhere({ forwarding, taken }: ResolverSite): string[] {
+  const elsewhere = forwarding.served.forwards.filter(
+    ({ servers }) => !servers.some((server) => taken.includes(server)),
+  );
+  return elsewhere.map(({ domain }) => domain);
+}
+
+function portTaken(site: ResolverSite, address: string): Fault<HostFaultCode> {
+  const domains = [site.forwarding.served.domain, ...domainsElsewhere(site)].slice(0, MAX_DOMAINS_IN_ADVICE).join(" ");
   return fault("resolver_port_taken", { address, domains, port: String(RESOLVER_PORT) });
 }

@@ -25,10 +25,10 @@ import { CanaryProbes } from "./canary-probes.ts";
 import { canaryIn } from "./configuration.ts";
 import { removeDnsmasqRemains } from "./dnsmasq.ts";
 import { DnsmasqGroup } from "./dnsmasq-group.ts";
-import { type Forwarding, forwardingOf, upstreamProbes } from "./forwarders.ts";
+import { type Forwarding, forwardingOf, type ReverseCheck, upstreamProbes } from "./forwarders.ts";
 import type { Question } from "./health.ts";
 import { faultsFrom, questionsFor } from "./health.ts";
-import { query } from "./query.ts";
+import { query, sendProbe } from "./query.ts";
 import { readHostResolvers } from "./upstreams.ts";
 
 export const RESOLVER_FILE = "resolver.json";
@@ -70,7 +70,7 @@ export class Resolver {
   readonly #options: ResolverOptions;
   readonly #onPortChange: () => void;
   readonly #isSiteIdle: () => boolean;
-  readonly #probes = new CanaryProbes(query);
+  readonly #probes = new CanaryProbes(sendProbe);
   #memory: Memory | undefined;
   #questions: readonly Question[] = [];
   /** A former data plane may have left processes, too. */
@@ -127,7 +127,8 @@ export class Resolver {
     if (failure !== undefined) return [hostFaultOf(failure)];
     const outcomeOf = (probe: Probe) => this.#probes.outcomeOf(probe);
     const ofServers = forwarding.checks.flatMap((check) => check.faultOf(outcomeOf(check)) ?? []);
-    return [...forwarding.faults, ...ofServers, ...faultsFrom(this.#questions, outcomeOf)].map((found) =>
+    const ofReverse = new Set(this.#reverseLoops(forwarding).map((check) => check.fault));
+    return [...forwarding.faults, ...ofServers, ...ofReverse, ...faultsFrom(this.#questions, outcomeOf)].map((found) =>
       hostFaultOf(found),
     );
   }
@@ -203,6 +204,12 @@ export class Resolver {
       upstreams,
       outside,
       publicEndpoints: ofEndpoints.filter((probe) => this.#probes.isKnown(probe)).map(({ canary }) => canary),
+      reverseLoops: Object.fromEntries(
+        [...Map.groupBy(this.#reverseLoops(forwarding), ({ zone }) => zone)].map(([zone, checks]) => [
+          zone,
+          checks.map(({ server }) => server),
+        ]),
+      ),
       publicCanary: memory.canary,
     });
 
@@ -214,11 +221,16 @@ export class Resolver {
     const probes = [
       ...this.#questions,
       ...forwarding.checks,
+      ...forwarding.reverseChecks,
       ...ofEndpoints,
       ...upstreamProbes(candidates, memory.canary, isMetered),
     ];
     const paced = this.#isSiteIdle() ? probes.map((probe) => this.#atIdlePace(probe)) : probes;
     void this.#probes.run(group.fault === undefined ? paced : [], () => performance.now());
+  }
+
+  #reverseLoops({ reverseChecks }: Forwarding): ReverseCheck[] {
+    return reverseChecks.filter((check) => this.#probes.outcomeOf(check) === "forwards");
   }
 
   /** A probe that has failed keeps its pace, so that its fault ends promptly. */
@@ -239,7 +251,8 @@ export class Resolver {
     const { canary, upstreams: remembered } = this.#memory;
     const outcomeOf = (server: string) => this.#probes.outcomeOf({ server, canary });
     const isOther = (server: string) => !served.includes(server) && server !== RESOLVER_ADDRESS;
-    const listed = host.dnsUpstreams?.length ? host.dnsUpstreams : readHostResolvers();
+    const isSilent = (server: string) => outcomeOf(server) === "silent";
+    const listed = host.dnsUpstreams?.length ? host.dnsUpstreams : readHostResolvers(isSilent);
     // The list may change before its first probe is answered.
     const former = remembered.length > 0 ? remembered : this.#upstreams;
     // Without a name server, the C library asks the host itself.
@@ -247,7 +260,7 @@ export class Resolver {
     const usable = lists.map((list) => list.filter((server) => outcomeOf(server) !== "forwards"));
     const chosen = usable.find(({ length }) => length > 0) ?? [];
     this.#loopingUpstream = chosen.length === 0 ? (listed[0] ?? "127.0.0.1") : undefined;
-    this.#upstreams = chosen.toSorted((a, b) => Number(outcomeOf(a) === "silent") - Number(outcomeOf(b) === "silent"));
+    this.#upstreams = chosen.toSorted((a, b) => Number(isSilent(a)) - Number(isSilent(b)));
     if (chosen.some((server) => outcomeOf(server) === "answers") && !isDeepStrictEqual(chosen, remembered)) {
       this.#memory = { canary, upstreams: chosen };
       await state.save(RESOLVER_FILE, JSON.stringify(this.#memory));

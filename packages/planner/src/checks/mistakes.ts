@@ -109,10 +109,18 @@ function ownAddressMistake(network: Network): string | undefined {
   return `the network ${name} is a gateway's own address, so it must be one IPv4 address with one gateway, and can be neither mapped nor masqueraded`;
 }
 
-/** A gateway that assigned itself an address of its LAN or its uplink would take that address from its holder. */
+/**
+ * A gateway that assigned itself an address of its LAN or its uplink would take that address from its holder. An imported
+ * server's address is exempt, because the gateway's report may still have the old WireGuard interface.
+ */
 function takenAddress({ before, after }: Draft["networks"][number], { gateways }: Draft): string | undefined {
   const [peer] = after?.peer_ids ?? [];
-  if (!after?.own_address || peer === undefined || (before?.own_address && before.cidr === after.cidr))
+  if (
+    !after?.own_address ||
+    after.own_prefix_length !== undefined ||
+    peer === undefined ||
+    (before?.own_address && before.cidr === after.cidr)
+  )
     return undefined;
   const gateway = gateways?.(peer);
   const address = parseCidr(after.cidr) as Cidr;

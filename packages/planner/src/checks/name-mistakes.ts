@@ -9,6 +9,7 @@ import {
 } from "@arctic/core/access";
 import { parseAddress } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
+import { answersItself } from "@arctic/core/internal";
 import { flawOfDomain } from "../names/forwarding.ts";
 import { type Draft, type Edit, itemsAfter, type Mistake, untouched } from "./draft.ts";
 
@@ -134,7 +135,7 @@ function domainCheck(draft: Draft, access: Access): Check<ForwardedDomain> {
   const clusterDomain = clusterDomainAfter(draft);
   return ({ after }) => {
     if (after === undefined) return undefined;
-    if (isWithin(after.name, clusterDomain))
+    if (answersItself(after) ? after.name === clusterDomain : isWithin(after.name, clusterDomain))
       return `the gateways answer for ${clusterDomain} themselves, so ${after.name} cannot be forwarded: forward another domain, or first change the cluster domain with arctic names domain`;
     const flaw = flawOfDomain(access, after);
     return flaw && `the domain ${after.name}: ${faultText(flaw)}`;
@@ -144,7 +145,7 @@ function domainCheck(draft: Draft, access: Access): Check<ForwardedDomain> {
 function clusterDomainCheck({ present, servers, domains }: Draft): Check<string> {
   return ({ before, after = "" }) => {
     if (after === before) return undefined;
-    const domain = untouched(present.domains, domains).find(({ name }) => isWithin(name, after));
+    const domain = untouched(present.domains, domains).find((one) => !answersItself(one) && isWithin(one.name, after));
     if (domain !== undefined)
       return `the cluster domain ${after} would hide the forwarded domain ${domain.name}: choose another domain, such as arctic.${after}`;
     const server = untouched(present.servers, servers).find(({ name }) => isWithin(name, after));

@@ -3,7 +3,7 @@ import type { PeerId } from "@arctic/core";
 import type { Access, ForwardedDomain, Gateways, Rule, Site } from "@arctic/core/access";
 import { formatAddress, type IpAddress, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { type Fault, fault, faultKey } from "@arctic/core/faults";
-import { ownAddressesIn } from "@arctic/core/internal";
+import { answersItself, ownAddressesIn } from "@arctic/core/internal";
 
 /** An address as rules see it, and the network that contains it. */
 export interface Located {
@@ -83,7 +83,7 @@ function hostSelectorOf({ address }: Located): string {
 
 /** Returns the first mistake in a domain's list of servers. */
 export function flawOfDomain(access: Access, { to }: Pick<ForwardedDomain, "to">): Fault | undefined {
-  for (const target of to) {
+  for (const target of answersItself({ to }) ? [] : to) {
     const addresses = addressesOf(access, target);
     if (addresses === undefined) return fault("domain_unusable", { cause: "unknown_server", server: target });
     const [flaw] = addresses.flatMap((address) => access.flawOfAddress(address) ?? []);
@@ -96,6 +96,7 @@ export function flawOfDomain(access: Access, { to }: Pick<ForwardedDomain, "to">
 export function faultsOfDomain(access: Access, domain: ForwardedDomain, gateways: Gateways): Fault[] {
   const flaw = flawOfDomain(access, domain);
   if (flaw !== undefined) return [flaw];
+  if (answersItself(domain)) return [];
   const servers = forwardersOf(access, domain);
   const outdated = servers.flatMap(({ address, lan }) =>
     lan.peer_ids

@@ -96,6 +96,7 @@ const ROWS = {
   resolver_port_taken: warning(ofHost),
   forwarder_down: warning(ofHost),
   dns_loop: failing(ofHost),
+  reverse_loop: warning(ofHost),
   routing_loop: failing(ofHost),
   replies_lost: warning(ofHost),
   table_nearly_full: failing(ofHost),

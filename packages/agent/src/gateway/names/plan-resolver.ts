@@ -13,7 +13,7 @@ import {
   type Site,
 } from "@arctic/core/access";
 import { formatAddress, formatCidr } from "@arctic/core/cidr";
-import { isDnsName } from "@arctic/core/internal";
+import { answersItself, isDnsName } from "@arctic/core/internal";
 import type { PlanResolver } from "@arctic/dataplane";
 import {
   addressesByGateway,
@@ -113,19 +113,27 @@ export function planResolver(
 
 function derive({ access, domains = [], clusterDomain }: NamesPolicy, self: PeerId, gateways: Gateways): PlanResolver {
   const lans = access.networks.filter(({ isInternet, name, device }) => !isInternet && name !== device);
-  const serversByDomain = new Map(domains.map((domain) => [domain, forwardersOf(access, domain)]));
+  const serversByDomain = new Map(
+    domains.filter((one) => !answersItself(one)).map((domain) => [domain, forwardersOf(access, domain)]),
+  );
   const reversed = Map.groupBy(lans, (lan) => reverseDomainOf(lan, serversByDomain));
-  const aliases = access.servers.flatMap((server) => {
+  const records = nameRecordsOf(access, gateways).map(({ name, addresses }) => ({
+    name,
+    addresses: addresses.map((address) => addressSeenFrom(self, address)),
+  }));
+  const inOtherDomains = domains
+    .filter((domain) => answersItself(domain) && domain.name !== clusterDomain)
+    .flatMap((domain) => records.map((record) => ({ ...record, name: `${record.name}.${domain.name}` })));
+  const ofServers = access.servers.flatMap((server) => {
     const addresses = server.aliases ? located(access, server.addresses).map((one) => addressSeenFrom(self, one)) : [];
     return addresses.length === 0 ? [] : (server.aliases ?? []).map((name) => ({ name, addresses }));
   });
+  const taken = new Set(ofServers.map(({ name }) => name));
+  const aliases = [...ofServers, ...inOtherDomains.filter(({ name }) => !taken.has(name))];
   return {
     ...(aliases.length > 0 && { aliases }),
     domain: clusterDomain ?? DEFAULT_CLUSTER_DOMAIN,
-    records: nameRecordsOf(access, gateways).map(({ name, addresses }) => ({
-      name,
-      addresses: addresses.map((address) => addressSeenFrom(self, address)),
-    })),
+    records,
     forwards: [...serversByDomain].map(([domain, servers]) => ({
       domain: domain.name,
       servers: servers.map((server) => addressSeenFrom(self, server)),

@@ -24,7 +24,10 @@ export default class NamesForward extends PolicyCommand {
     name: argReadBy("the domain", readDnsName)({ required: true, ignoreStdin: true, description: "The domain." }),
   };
   static override flags = {
-    to: listFlag("SERVERS", "The DNS servers: addresses inside networks, or named servers."),
+    to: listFlag(
+      "SERVERS",
+      "The DNS servers: addresses inside networks, or named servers. With all, the gateways answer with the cluster's own names.",
+    ),
     reverse: Flags.boolean({
       allowNo: true,
       summary: "The servers also answer for the reverse zones of the cluster's networks.",

@@ -11,6 +11,8 @@ const GATEWAY = "10.71.3.1";
 const FIXED = "198.19.0.53";
 const WIKI = "wiki.arctic.internal";
 const DNSMASQ = ["dnsmasq", "-d", "-C", "/dev/null", "-R", "-h"];
+/** One answers, one caches the forwarded domains, and two override addresses. */
+const PROCESSES = 4;
 const LONG_TEXT = Array.from({ length: 4 }, () => "x".repeat(200)).join(",");
 
 const CORP = { domain: "corp.example", servers: ["10.71.3.10"], reverse: ["10.71.2.0/23"], aliases: [] };
@@ -202,7 +204,7 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     await expectAnswer("server", GATEWAY, "same.test", "10.9.0.7");
     await apply();
     await expectAnswer("server", GATEWAY, "files.corp.example", "10.9.0.7");
-    await expect.poll(resolverPids, { interval: 300 }).toHaveLength(2);
+    await expect.poll(resolverPids, { interval: 300 }).toHaveLength(PROCESSES);
   });
 
   test("loses no query while 5,000 names and the forwarded domains change", async () => {
@@ -314,13 +316,13 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
 
   test("recovers from kill -9 of dnsmasq, even with an open TCP connection", async () => {
     const script = `import socket, sys; kept = socket.create_connection(("${GATEWAY}", 53)); sys.stdin.read()`;
-    await expect.poll(resolverPids).toHaveLength(2);
+    await expect.poll(resolverPids).toHaveLength(PROCESSES);
     const pids = await resolverPids();
     site.world.start("server", "python3", "-c", script);
-    await expect.poll(resolverPids).toHaveLength(3);
+    await expect.poll(resolverPids).toHaveLength(PROCESSES + 1);
     for (const pid of pids) process.kill(pid, "SIGKILL");
     await expectAnswer("server", GATEWAY, `${WIKI} +tcp`, "10.71.3.20");
-    await expect.poll(resolverPids).toHaveLength(2);
+    await expect.poll(resolverPids).toHaveLength(PROCESSES);
   });
 
   test("loses no query while the data plane is dead, and follows the next one", async () => {

@@ -41,7 +41,7 @@ test.each([
   ["fd00:a::/31", ["a.0.0.0.0.0.d.f.ip6.arpa", "b.0.0.0.0.0.d.f.ip6.arpa"]],
 ])("the reverse zones of %s cover exactly that network", (cidr, zones) => {
   const resolver = { ...NAMES, forwards: [{ ...FORWARD, reverse: [cidr] }] };
-  const setups = dnsmasqSetups({ plan: resolver, upstreams: [], outside: [], publicCanary: "x.example" }, true);
+  const setups = dnsmasqSetups({ plan: resolver, upstreams: [], outside: [], publicCanary: "x.example" }, 90);
   expect(setups.at(-1)?.files.servers.match(/[^/]+\.arpa/g)).toEqual(zones);
 });
 
