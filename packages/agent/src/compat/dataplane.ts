@@ -86,7 +86,7 @@ export function maskedLossOf(repair: PathRepair | undefined): number | undefined
 /** Returns the plan without the fields that the data plane would refuse. */
 export function supportedPlan(wanted: NetworkPlan, capabilities: DataplaneCapabilities): NetworkPlan {
   let plan = wanted;
-  if ((capabilities.planLevel ?? 0) < 1) plan = withoutOwnAddresses(plan);
+  if ((capabilities.planLevel ?? 0) < 1) plan = withoutLevel1(plan);
   if (!capabilities.knowsHostRules) plan = withoutHostRules(plan);
   if (!capabilities.knowsHostRules) plan = withBasicResolver(plan);
   if (!capabilities.hasResolver) plan = withoutResolver(plan);
@@ -104,10 +104,11 @@ export function faultsOfUnsupported({ resolver }: NetworkPlan, { hasResolver }: 
   return [{ ...found, detail: faultText(found) }];
 }
 
-function withoutOwnAddresses(plan: NetworkPlan): NetworkPlan {
-  if (plan.access?.own_addresses === undefined) return plan;
-  const { own_addresses: _, ...access } = plan.access;
-  return { ...plan, access };
+function withoutLevel1(plan: NetworkPlan): NetworkPlan {
+  if (plan.access === undefined) return plan;
+  const { own_addresses: _, devices, ...access } = plan.access;
+  const peers = devices?.peers.map(({ refused_ipv6: _, ...peer }) => peer) ?? [];
+  return { ...plan, access: { ...access, ...(devices && { devices: { ...devices, peers } }) } };
 }
 
 function withoutResolver({ resolver: _, ...plan }: NetworkPlan): NetworkPlan {

@@ -11,6 +11,8 @@ export function formatCompose(text: string, path: string): string {
   if (text.includes("\ufffd"))
     throw configFailure(`${path} is not UTF-8, so formatting would lose characters.`, "Save it as UTF-8.");
   const file = asComposeFile(path, () => parseYaml(text, "failsafe"));
+  if (file.document.contents === null)
+    throw configFailure(`${path} is empty, or has only comments.`, "arctic compose init writes an example.");
   // Expand the file only to detect duplicate fields and aliases without an anchor.
   asComposeFile(path, () => expand(file));
   return canonicalText(file.document);

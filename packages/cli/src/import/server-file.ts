@@ -1,9 +1,13 @@
-/** Reads a WireGuard server's file, as wg(8) and wg-quick(8) define it. The clients' names come from comments. Pure. */
+/** Reads a WireGuard server's file, as wg(8) and wg-quick(8) define it. Pure. */
 
+import { isIP } from "node:net";
 import { MOST } from "@arctic/core/access";
-import { networkOf } from "@arctic/core/cidr";
+import { type Cidr, formatAddress, formatCidr, networkOf, parseAnyAddress } from "@arctic/core/cidr";
+import { contains } from "@arctic/core/match";
 import { integerReader } from "@arctic/core/readers";
+import { labelsIn, type PeerLines } from "./client-names.ts";
 import { checkCount, mistakeAt } from "./mistake.ts";
+import { refuseOtherFormat } from "./other-formats.ts";
 
 export interface ServerFile {
   /** Keys are base64url. */
@@ -11,6 +15,8 @@ export interface ServerFile {
   readonly port: number;
   /** The server's own addresses, with their prefix lengths. */
   readonly addresses: readonly string[];
+  /** The line of the first `Address`, or of `[Interface]`. */
+  readonly addressLine: number;
   readonly clients: readonly ServerClient[];
   /** The settings that Arctic does not carry over, without their values. */
   readonly ignored: readonly { readonly key: string; readonly line: number }[];
@@ -38,32 +44,24 @@ interface Section {
   readonly type: keyof typeof KEYS;
   readonly line: number;
   readonly isDisabled: boolean;
-  /** The comments directly above the section and inside it, in the order of the file. */
-  readonly comments: string[];
+  /** The line of the section's last setting, or of its heading. */
+  lastLine: number;
   readonly settings: { readonly key: string; readonly value: string; readonly line: number }[];
 }
 
 /** PiVPN puts this before each line of a client that it has turned off. */
 const DISABLED = /^#\[disabled\]/i;
 
-/** How PiVPN, Nyr's script, wg-easy, angristan's script and wireguard-ui write a client's name, in this order. */
-const NAME_COMMENTS = [
-  /^begin (.+)/i,
-  /^begin_peer (.+)/i,
-  /^client: (.+) \([\w-]+\)$/i,
-  /^client:? (.+)/i,
-  /^(?:friendly_)?name ?[:=](.+)/i,
-];
-
-const MAX_COMMENT_CHARS = 200;
-
+/** Throws a Failure for a WireGuard configuration in another program's format. */
 export function isServerFile(text: string): boolean {
+  refuseOtherFormat(text);
   return /^[^\S\n]*(\[ *(interface|peer) *\]|(private|preshared)key *=)/im.test(text);
 }
 
 /** Throws a Failure that names the line of the first mistake. */
 export function readServerFile(text: string): ServerFile {
-  const sections = sectionsOf(text);
+  const lines = text.split(/\r\n|\r|\n/);
+  const sections = sectionsOf(lines);
   const [server, second] = sections.filter(({ type }) => type === "interface");
   if (server === undefined) throw mistakeAt(1, "the file has no [Interface] section: give the server's whole file");
   if (second !== undefined) throw mistakeAt(second.line, "this is a second [Interface] section: import one server");
@@ -78,42 +76,67 @@ export function readServerFile(text: string): ServerFile {
       server.line,
       "[Interface] has no PrivateKey: add the key that wg show INTERFACE private-key prints",
     );
+  const addresses = addressesIn(server, "Address");
+  const peers = sections.filter(({ type }) => type === "peer");
+  refuseClientFile(peers, addresses);
+  const spans = sections.map(
+    ({ type, line, lastLine }): PeerLines => ({ isPeer: type === "peer", first: line, last: lastLine }),
+  );
   return {
     privateKey,
     port: port.value,
-    addresses: addressesIn(server, "Address"),
-    clients: clientsOf(sections.filter(({ type }) => type === "peer")),
+    addresses,
+    addressLine: server.settings.find(({ key }) => key === "Address")?.line ?? server.line,
+    clients: clientsOf(peers, labelsIn(lines.map(withoutDisabledMark), spans)),
     ignored: sections.flatMap(({ type, settings }) =>
       settings.flatMap(({ key, line }) => (KEYS[type].ignored.includes(key) ? { key, line } : [])),
     ),
   };
 }
 
-function sectionsOf(text: string): Section[] {
+const withoutDisabledMark = (line: string): string => line.trim().replace(DISABLED, "");
+
+/** A client's file may have a port, too. Its only peer has an endpoint, and the client's own address lies behind that peer. */
+function refuseClientFile([peer, other]: readonly Section[], addresses: readonly string[]): void {
+  const endpoint = peer?.settings.find(({ key }) => key === "Endpoint");
+  if (peer === undefined || other !== undefined || endpoint === undefined) return;
+  const own = addresses.map((text) => networkOf(text.replace(/\/.*/, text.includes(":") ? "/128" : "/32")) as Cidr);
+  const isAround = (text: string, cidr = networkOf(text) as Cidr): boolean =>
+    cidr.prefix === 0 || (text === formatCidr(cidr) && own.some((one) => contains(cidr, one)));
+  if (addressesIn(peer, "AllowedIPs").some((text) => isAround(text)))
+    throw mistakeAt(
+      endpoint.line,
+      "this is a client's file, whose only peer is its server: run the import on that server, with the server's file",
+    );
+}
+
+function sectionsOf(lines: readonly string[]): Section[] {
   const sections: Section[] = [];
-  let comments: string[] = [];
-  let isAfterGap = false;
-  for (const [at, given] of text.split("\n").entries()) {
+  for (const [at, given] of lines.entries()) {
     const line = at + 1;
-    const [before = "", ...after] = given.trim().replace(DISABLED, "").split("#");
-    const content = before.replace(/[\s\p{Cf}]/gu, "");
-    const comment = after.join(" ").slice(0, MAX_COMMENT_CHARS).replace(/\s+/g, " ").trim();
-    if (isAfterGap && content === "" && comment !== "") comments = [];
-    isAfterGap = given.trim() === "";
-    // The comments so far describe a client that has ended, or that is commented out.
-    if (/^(end |end_peer |\[peer\]|(publickey|allowedips) ?=)/i.test(comment)) comments = [];
-    else if (comment !== "") comments.push(comment);
+    const [before = ""] = withoutDisabledMark(given).split("#");
+    // wg ignores all white space, but wg-quick also separates addresses with it.
+    const separated = before.replace(
+      /^(\s*address\s*=\s*)(.*)/i,
+      (_, key, value) =>
+        key +
+        value
+          .trim()
+          .replace(/\s*\/\s*/g, "/")
+          .replace(/\s+/g, ","),
+    );
+    const content = separated.replace(/[\s\p{Cf}]/gu, "");
     if (content === "") continue;
 
     const type = /^\[(interface|peer)\]$/.exec(content.toLowerCase())?.[1] as Section["type"] | undefined;
     if (type !== undefined)
-      sections.push({ type, line, isDisabled: DISABLED.test(given.trim()), comments: [], settings: [] });
+      sections.push({ type, line, isDisabled: DISABLED.test(given.trim()), lastLine: line, settings: [] });
     checkCount(sections.length - 1);
     const section = sections.at(-1);
     // Text above the first section is a title, unless it is a setting.
     if (section === undefined && content.includes("=")) throw mistakeAt(line, "this setting stands before [Interface]");
     if (type === undefined) section?.settings.push(...settingOf(content, line, section));
-    for (const one of comments.splice(0)) section?.comments.push(one);
+    if (section !== undefined) section.lastLine = line;
   }
   return sections;
 }
@@ -130,10 +153,10 @@ function settingOf(content: string, line: number, { type }: Section): Section["s
   return value === "" ? [] : [{ key, value, line }];
 }
 
-function clientsOf(sections: readonly Section[]): ServerClient[] {
+function clientsOf(sections: readonly Section[], labels: readonly (string | undefined)[]): ServerClient[] {
   const lineByKey = new Map<string, number>();
-  return sections.map((section) => {
-    const { line, isDisabled, comments } = section;
+  return sections.map((section, at) => {
+    const { line, isDisabled } = section;
     const publicKey = keyIn(section, "PublicKey");
     if (publicKey === undefined) throw mistakeAt(line, "[Peer] has no PublicKey");
     if (lineByKey.has(publicKey))
@@ -141,20 +164,13 @@ function clientsOf(sections: readonly Section[]): ServerClient[] {
     lineByKey.set(publicKey, line);
     return {
       line,
-      label: labelFrom(comments),
+      label: labels[at],
       publicKey,
       presharedKey: keyIn(section, "PresharedKey"),
       allowedIps: addressesIn(section, "AllowedIPs"),
       isDisabled,
     };
   });
-}
-
-/** People keep a client's private key in a comment, and a name is public. So a comment with a key is never a name. */
-function labelFrom(all: readonly string[]): string | undefined {
-  const comments = all.filter((comment) => !/[\w+/]{42}/.test(comment));
-  const [named] = NAME_COMMENTS.flatMap((pattern) => comments.flatMap((one) => pattern.exec(one)?.[1] ?? []));
-  return (named ?? comments.find((one) => /\p{L}/u.test(one) && !/\w ?= ?\w/.test(one)))?.trim();
 }
 
 function keyIn({ settings }: Section, name: string): string | undefined {
@@ -176,9 +192,37 @@ function addressesIn({ settings, line: first }: Section, name: string): string[]
         .map((text) => ({ text, line })),
     );
   if (items.length > MOST.routes) throw mistakeAt(first, `${name} has more than ${MOST.routes} items`);
-  return items.map(({ text, line }) => {
-    const cidr = text.includes("/") ? text : `${text}/${text.includes(":") ? 128 : 32}`;
-    if (networkOf(cidr) === undefined) throw mistakeAt(line, `${name} has an item that is not an address or a network`);
-    return cidr;
-  });
+  const cidrs: string[] = [];
+  for (const { text, line } of items) {
+    // Since 2025, wg adds an item with "+", and removes one with "-".
+    const [, sign, item = ""] = /^([+-]?)(.*)$/.exec(text) ?? [];
+    const cidr = canonicalCidr(item);
+    if (cidr === undefined) throw mistakeAt(line, `${name} has an item that is not an address or a network`);
+    if (cidrs.includes(cidr)) cidrs.splice(cidrs.indexOf(cidr), 1);
+    if (sign !== "-") cidrs.push(cidr);
+  }
+  return cidrs;
+}
+
+/** Reads an address as inet_pton(3) does, with an optional length or, as `ip` allows, a netmask. Keeps the host bits. */
+function canonicalCidr(text: string): string | undefined {
+  const [, host = "", mask] = /^([^/]+)(?:\/(.+))?$/.exec(text) ?? [];
+  const family = isIP(host);
+  if (family === 0 || host.includes("%")) return undefined;
+  const bits = family === 4 ? 32 : 128;
+  const netmask =
+    family === 4 && isIP(mask ?? "") === 4
+      ? parseAnyAddress(mask ?? "")
+          ?.value.toString(2)
+          .padStart(32, "0")
+      : undefined;
+  const length = /^1*0*$/.test(netmask ?? "-")
+    ? netmask?.replace(/0+$/, "").length
+    : /^\d+$/.test(mask ?? "0")
+      ? Number(mask ?? bits)
+      : undefined;
+  // The URL parser writes IPv6 in hexadecimal, even an embedded IPv4 address.
+  const address = parseAnyAddress(family === 4 ? host : new URL(`http://[${host}]`).hostname.slice(1, -1));
+  if (address?.family !== family || length === undefined || length > bits) return undefined;
+  return `${formatAddress(address)}/${length}`;
 }

@@ -1,13 +1,15 @@
 /** Turns a WireGuard server's clients into a change set, and says what is left out. Pure. */
 
-import type { Peer, PolicyChange } from "@arctic/client";
-import { ALL, gatewaySelector, lanNameOf } from "@arctic/core/access";
+import type { Network, Peer, PolicyChange } from "@arctic/client";
+import { ALL, lanNameOf } from "@arctic/core/access";
 import type { Cidr } from "@arctic/core/cidr";
 import { formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
-import { nameLike } from "@arctic/core/internal";
+import { isClientIpv6, nameLike } from "@arctic/core/internal";
 import { contains, overlaps } from "@arctic/core/match";
-import { dnsNameOf, shortNames } from "@arctic/planner";
+import { shortNames } from "@arctic/planner";
+import { nameFrom } from "../access/flags.ts";
 import type { ObservedAccess } from "../access/observe.ts";
+import { hostNetworkName } from "../access/own-address.ts";
 import { mistakeAt } from "./mistake.ts";
 import type { ServerClient, ServerFile } from "./server-file.ts";
 
@@ -17,6 +19,15 @@ export interface ImportTarget {
   /** Whether to admit clients whose keys were revoked. */
   readonly reinstates: boolean;
   readonly cluster: ObservedAccess;
+  /** The gateway's addresses, except on tunnels. Absent if the gateway is too old to keep the server's address. */
+  readonly addresses?: readonly HostAddress[] | undefined;
+}
+
+export interface HostAddress {
+  /** With its prefix length. */
+  readonly cidr: string;
+  readonly link: string;
+  readonly has_default_route: boolean;
 }
 
 export interface ServerPlan {
@@ -36,14 +47,21 @@ const CONSEQUENCES: Readonly<Record<string, string>> = {
   PersistentKeepalive: NO_DIALLING,
 };
 
-/** A client whose key is a device's already stays as it is. Throws a Failure if two clients have the same address. */
-export function planServerImport(file: ServerFile, { gateway, groups, reinstates, cluster }: ImportTarget): ServerPlan {
+/**
+ * A client whose key is a device's already stays as it is. Throws a Failure if a client has addresses of another client, or
+ * of a LAN.
+ */
+export function planServerImport(file: ServerFile, target: ImportTarget): ServerPlan {
+  const { gateway, groups, reinstates, cluster } = target;
   const { devices = [], revokedKeys = [], networks } = cluster;
   const deviceByKey = new Map(devices.map((device) => [device.public_key, device]));
   const revokedByKey = new Map(revokedKeys.map(({ public_key, device }) => [public_key, device]));
   const holderByAddress = new Map(devices.map(({ address, name }) => [address, `the device ${name}`]));
   const newName = nameAllocator(cluster, groups);
   const omissions = omissionsOf(file);
+  const replaced = standInsOf(file, target);
+  const lasting = networks.filter((network) => !replaced.includes(network));
+  const routedByLine = new Map<number, readonly Cidr[]>();
   const changes = file.clients.flatMap((client): PolicyChange[] => {
     const { line, publicKey: public_key, label } = client;
     const existing = deviceByKey.get(public_key);
@@ -62,9 +80,30 @@ export function planServerImport(file: ServerFile, { gateway, groups, reinstates
     const holder = holderByAddress.get(address ?? "");
     if (holder !== undefined) throw mistakeAt(line, `this peer has the address ${address}, and so has ${holder}`);
     if (address !== undefined) holderByAddress.set(address, `the peer in line ${line}`);
+    const taken = address === undefined ? undefined : lanWith(address, lasting, target);
+    if (taken !== undefined)
+      throw mistakeAt(
+        line,
+        `this peer's address ${address} overlaps ${taken}, and Arctic does not answer ARP for devices. Give such clients new files with arctic devices add`,
+      );
+    const [otherLine] =
+      [...routedByLine].find(([, cidrs]) =>
+        cidrs.some((one) => routed.some((own) => own.prefix > 0 && overlaps(one, own))),
+      ) ?? [];
+    if (otherLine !== undefined)
+      throw mistakeAt(
+        line,
+        `this peer's AllowedIPs overlap those of the peer in line ${otherLine}: give each network to one peer`,
+      );
+    if (routed.length > 0)
+      routedByLine.set(
+        line,
+        routed.filter(({ prefix }) => prefix > 0),
+      );
+    const ipv6 = client.allowedIps.filter(isIpv6).map(hostOrNetwork).filter(isClientIpv6);
     const name = newName(nameLike(label ?? "") ?? `client-${address?.replaceAll(".", "-") ?? line}`);
     const [network, ...more] = routed.flatMap((cidr) => {
-      const why = whyNotRouted(cidr, networks);
+      const why = whyNotRouted(cidr, lasting);
       if (why !== undefined) omissions.push(`${formatCidr(cidr)} behind ${name}: ${why}`);
       return why === undefined ? formatCidr(cidr) : [];
     });
@@ -75,22 +114,75 @@ export function planServerImport(file: ServerFile, { gateway, groups, reinstates
       address,
       network,
       more_networks: more.length > 0 ? more : undefined,
+      refused_ipv6: ipv6.length > 0 && target.addresses !== undefined ? ipv6 : undefined,
       groups,
       description,
     };
     const device = { type: "device", name, value, if_new: true, reinstate: reinstates } as const;
     return client.isDisabled ? [device, { type: "suspension", name, value: {} }] : [device];
   });
-  // While the old server runs, a network of the gateway can stand for its clients. The devices replace that network.
-  const subnets = file.addresses
-    .map((text) => networkOf(text) as Cidr)
-    .filter(({ family, prefix }) => family === 4 && prefix < 32)
-    .map(formatCidr);
-  const replaced = networks.filter(
-    ({ cidr, peer_ids }) => changes.length > 0 && subnets.includes(cidr) && peer_ids.join() === gateway.id,
-  );
+  if (changes.length === 0) return { changes, omissions };
   const deletions = replaced.map(({ name, etag }) => ({ type: "network", name, value: null, if_match: etag }) as const);
-  return { changes: [...deletions, ...changes], omissions };
+  // Only the first import keeps the server's address, so that a later one does not undo the operator's deletion.
+  const isFirst = file.clients.every(({ publicKey }) => !deviceByKey.has(publicKey));
+  const own = (isFirst ? file.addresses.filter((text) => !isIpv6(text)) : []).flatMap((text): PolicyChange[] => {
+    const [address = "", length] = text.split("/");
+    const holder =
+      target.addresses === undefined
+        ? "an older Arctic cannot assign it"
+        : holderOf(address, lasting, target, holderByAddress);
+    if (holder !== undefined) {
+      if (holder !== "") omissions.push(`the server's own address ${address}: ${holder}`);
+      return [];
+    }
+    const value = {
+      cidr: `${address}/32`,
+      peer_ids: [gateway.id],
+      own_address: true,
+      own_prefix_length: Math.max(8, Number(length)),
+    };
+    return [{ type: "network", name: newName(hostNetworkName(nameFrom(gateway.name, "server"))), value, if_new: true }];
+  });
+  return { changes: [...deletions, ...own, ...changes], omissions };
+}
+
+/**
+ * While the old server runs, a network of the gateway can stand for its clients, and the devices replace that network. A
+ * network in which the gateway has a wired address is a real LAN.
+ */
+function standInsOf({ addresses: own }: ServerFile, { gateway, cluster, addresses = [] }: ImportTarget): Network[] {
+  const subnets = own
+    .map((text) => networkOf(text) as Cidr)
+    .filter(({ family, prefix }) => family === 4 && prefix < 32);
+  const wired = addresses.flatMap(({ cidr }) => networkOf(cidr) ?? []).filter(({ prefix }) => prefix < 32);
+  const ofTunnel = subnets.filter((subnet) => !wired.some((lan) => overlaps(lan, subnet))).map(formatCidr);
+  return cluster.networks.filter(({ cidr, peer_ids }) => ofTunnel.includes(cidr) && peer_ids.join() === gateway.id);
+}
+
+/** Describes the network or the gateway's LAN that contains an address. */
+function lanWith(address: string, networks: readonly Network[], { addresses = [] }: ImportTarget): string | undefined {
+  const host = parseCidr(`${address}/32`) as Cidr;
+  const network = networks.find(({ cidr, as = cidr }) => !as.endsWith("/0") && contains(parseCidr(as) as Cidr, host));
+  const lan = addresses.find(({ cidr }) => contains(networkOf(cidr) as Cidr, host));
+  return network === undefined ? lan && `the subnet of ${lan.link}` : `the network ${network.name}`;
+}
+
+/** Says why the gateway cannot take the server's address. Returns an empty text if the gateway has it in a network already. */
+function holderOf(
+  address: string,
+  networks: readonly Network[],
+  target: ImportTarget,
+  clients: ReadonlyMap<string, string>,
+): string | undefined {
+  if (networks.some(({ cidr, peer_ids }) => cidr === `${address}/32` && peer_ids.includes(target.gateway.id)))
+    return "";
+  const holder = clients.get(address) ?? lanWith(address, networks, target);
+  return holder && `it belongs to ${holder}`;
+}
+
+/** A single address that is written with its subnet's length stands for that address. */
+function hostOrNetwork(text: string): string {
+  return text === formatCidr(networkOf(text) as Cidr) ? text : text.replace(/\/.*/, "/128");
 }
 
 /** The client's address is the first host in the server's subnet, even if it is written as `10.8.0.2/24`. */
@@ -98,9 +190,11 @@ function addressesOf({ allowedIps }: ServerClient, file: ServerFile): { address:
   const subnets = file.addresses.flatMap((text) => networkOf(text) ?? []);
   const items = allowedIps.filter((text) => !isIpv6(text)).map((text) => ({ text, cidr: networkOf(text) as Cidr }));
   const hosts = items.filter(({ text, cidr }) => cidr.prefix === 32 || text !== formatCidr(cidr));
-  const own =
-    hosts.find(({ cidr }) => subnets.some((one) => contains(one, cidr))) ??
-    hosts.find(({ cidr }) => cidr.prefix === 32);
+  // A block inside the subnet, such as 10.8.0.5/30, is a network: the client may use any of its addresses.
+  const servers = file.addresses.flatMap((text) => parseCidr(text.replace(/\/.*/, "/32")) ?? []);
+  const isOwn = ({ cidr }: (typeof items)[number]): boolean =>
+    cidr.prefix === 32 ? subnets.some((one) => contains(one, cidr)) : servers.some((one) => contains(cidr, one));
+  const own = hosts.find(isOwn) ?? hosts.find(({ cidr }) => cidr.prefix === 32);
   const routed: Cidr[] = [];
   for (const { cidr } of items.filter((item) => item !== own).sort((a, b) => a.cidr.prefix - b.cidr.prefix))
     if (!routed.some((wider) => wider.prefix > 0 && contains(wider, cidr))) routed.push(cidr);
@@ -121,13 +215,15 @@ function omissionsOf({ ignored, addresses, clients }: ServerFile): string[] {
     ([consequence, settings]) =>
       `${shortNames(settings.map(({ key, line }) => `${key} (line ${line})`))}: ${consequence}`,
   );
-  const own = addresses.filter((text) => !isIpv6(text)).map((text) => text.split("/")[0]);
-  if (own.length > 0)
+  if (addresses.length === 0)
     omissions.push(
-      `the server's own address ${own.join(", ")}: if clients use it, for example for DNS, see docs/tasks/migrate.md`,
+      "the server's own address: the file has no Address. If clients use that address, for example for DNS, add the line",
     );
   if (clients.some(({ allowedIps }) => allowedIps.some(isIpv6)))
-    omissions.push("the clients' IPv6 addresses and networks: Arctic carries only IPv4 for devices");
+    omissions.push("IPv6 inside the tunnel: the gateway refuses it, so programs fall back to IPv4");
+  omissions.push(
+    "any port forward from the internet to a client: let a reverse proxy on the gateway connect to the client instead",
+  );
   return omissions;
 }
 
@@ -148,21 +244,4 @@ function nameAllocator({ networks, devices = [], servers = [], rules }: Observed
     taken.add(name).add(lanNameOf(name));
     return name;
   };
-}
-
-/** Returns the commands that allow what a WireGuard server without a firewall allows. */
-export function oldAccessLines({ gateway, groups: [group], cluster: { networks } }: ImportTarget): string[] {
-  const lans = networks.filter(({ cidr }) => !cidr.endsWith("/0"));
-  const hasLan = lans.some(({ peer_ids }) => peer_ids.includes(gateway.id));
-  const internet = networks.find(({ cidr }) => cidr === "0.0.0.0/0")?.name;
-  const peer = /^[\w.-]+$/.test(gateway.name) ? gateway.name : gateway.id;
-  return [
-    "The import adds no rule. For the access of a WireGuard server without a firewall:",
-    ...(hasLan ? [] : [`  arctic networks add CIDR --peer ${peer}`]),
-    `  arctic access allow --from ${group} --to all,${group},${gatewaySelector(dnsNameOf(gateway.name))}`,
-    `  arctic access allow --from all --to ${group}`,
-    "If the clients send all their traffic through the tunnel, also:",
-    ...(internet ? [] : [`  arctic networks add 0.0.0.0/0 --peer ${peer} --name internet`]),
-    `  arctic access allow --from ${group} --to ${internet ?? "internet"}`,
-  ];
 }

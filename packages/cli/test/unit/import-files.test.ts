@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { readDeviceList } from "../../src/import/device-list.ts";
-import { readServerFile } from "../../src/import/server-file.ts";
+import { isServerFile, readServerFile } from "../../src/import/server-file.ts";
 
 const key = (seed: number) => Buffer.alloc(32, seed).toString("base64");
 const HEAD = `# Our server\n[Interface]\nPrivateKey = ${key(1)}\nListenPort = 51820\n`;
@@ -14,6 +14,11 @@ describe("a server's file", () => {
     ["Nyr's script", "# BEGIN_PEER NAME\n[Peer]\nBODY\n# END_PEER NAME\n"],
     ["wireguard-ui", "\n# ID:    c9\n# Name:    NAME\n# Email:  a@example.com\n[Peer]\nBODY\n"],
     ["a comment above", "\n# Laptops\n\n# NAME\n[peer]\nBODY\n"],
+    ["wireguard-ui with notes", "\n# ID: c9\n# Name: NAME\n\n# Notes:\n# spare phone\n[Peer]\nBODY\n"],
+    ["a comment above, without empty lines", "# NAME\n[Peer]\nBODY\n"],
+    ["a comment below", "[Peer]\nBODY\n# NAME\n\n"],
+    ["a comment below, without empty lines", "[Peer]\nBODY\n# NAME\n"],
+    ["a field below", "[Peer]\nBODY\n# Name: NAME\n"],
     ["a comment beside", "[PEER] # NAME\nBODY\n"],
     ["a comment inside", "[Peer]\n\t# NAME\nBODY\n"],
     ["a comment with a key", `# ${key(9)}\n# NAME\n[Peer]\nBODY\n`],
@@ -26,7 +31,55 @@ describe("a server's file", () => {
     ]);
   });
 
+  test("never gives a client its neighbour's name, wherever names, gaps and unnamed clients stand", () => {
+    const names = ["anna", "ben", "carl"];
+    const forms = ["# NAME\n[Peer]\nBODY\n", "[Peer]\nBODY\n# NAME\n", "[Peer]\n# NAME\nBODY\n"];
+    for (const form of forms.flatMap((one) => [
+      one,
+      one.replace("NAME", "Name: NAME"),
+      one.replace("NAME", "Client NAME"),
+    ]))
+      for (const gap of ["", "\n"])
+        for (const unnamed of [undefined, ...names]) {
+          const peers = names.map((name, at) =>
+            (name === unnamed ? "[Peer]\nBODY\n" : form).replace("NAME", name).replace("BODY", body(at + 2)),
+          );
+          const text = HEAD + gap + peers.join(gap);
+          const wrong = readServerFile(text).clients.filter(
+            ({ label }, at) => label !== undefined && label !== names[at],
+          );
+          expect(wrong, text).toEqual([]);
+        }
+  });
+
   test.each([
+    ["10.8.0.2", ["10.8.0.2/32"]],
+    ["10.8.0.2 / 032,", ["10.8.0.2/32"]],
+    ["FD00:0:0::0002/0128, ::ffff:10.8.0.2", ["fd00::2/128", "::ffff:a08:2/128"]],
+    ["+10.8.0.2/32, 10.9.0.0/24, -10.9.0.0/24", ["10.8.0.2/32"]],
+  ])("reads the addresses %s", (text, allowedIps) => {
+    const file = `${HEAD}Address = 10.8.0.1/255.255.255.0 fd00::1/64\n[Peer]\nPublicKey = ${key(2)}\nAllowedIPs = ${text}`;
+    expect(readServerFile(file)).toMatchObject({ addresses: ["10.8.0.1/24", "fd00::1/64"], clients: [{ allowedIps }] });
+  });
+
+  test.each([
+    [
+      `[NetDev]\nName=wg0\nKind=wireguard\n[WireGuard]\nPrivateKey=${key(1)}`,
+      /line 1: .*systemd-networkd.*wg showconf/,
+    ],
+    [`config interface 'wg0'\n\toption proto 'wireguard'\n\toption private_key '${key(1)}'`, /line 2: .*OpenWrt/],
+    [JSON.stringify({ server: { privateKey: key(1) }, clients: {} }, null, 2), /line 3: .*wg-easy.*wg0.conf/],
+    [`[connection]\ntype=wireguard\n[wireguard]\nprivate-key=${key(1)}`, /line 3: .*NetworkManager/],
+    [
+      `${HEAD}Address = 10.8.0.2/24\n[Peer]\nPublicKey = ${key(2)}\nEndpoint = a:1\nAllowedIPs = 10.8.0.0/24`,
+      /line 8: .*client's file/,
+    ],
+  ])("names the other format %#", (text, message) => {
+    expect(() => isServerFile(text) && readServerFile(text)).toThrow(message);
+  });
+
+  test.each([
+    [`${HEAD}[Peer]\n${body(2)}, 010.8.0.0/16`, "line 7: AllowedIPs"],
     [HEAD.replace(/Listen.*/, ""), "line 2: [Interface] has no ListenPort"],
     [HEAD.replace(key(1), key(1).slice(1)), "line 3: PrivateKey is not"],
     [`${HEAD}${key(1)}`, "line 5: expected"],

@@ -1,6 +1,7 @@
 /** Devices, the settings of their WireGuard files, and whether a device's file is still current. */
+
 import { MOST, MTU_RANGE, readDomain } from "@arctic/core/access";
-import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import { DEFAULTS_FIELDS, fieldsOf, isClientIpv6, POLICY_FIELDS } from "@arctic/core/internal";
 import { foldedWord, hostPortReader, momentReader, type Reading, readHost } from "@arctic/core/readers";
 import * as z from "zod";
 import { faultSchema } from "./common/fault.ts";
@@ -161,6 +162,12 @@ export const deviceInputSchema = z.strictObject({
   network: ipv4Network.optional(),
   /** Further networks behind the device. A gateway before 0.7 ignores a device that has them. */
   more_networks: z.array(ipv4Network).min(1).max(MOST.routes).optional(),
+  /** The IPv6 sources in an imported client's file, each /48 or smaller. Its gateway refuses their packets at once. */
+  refused_ipv6: z
+    .array(z.string().refine(isClientIpv6, "is not an IPv6 CIDR of /48 or smaller"))
+    .min(1)
+    .max(MOST.routes)
+    .optional(),
   groups: z.array(policyName).max(MOST.groups).optional(),
   /** A time with its offset, a date (meaning the end of that day in UTC), or `never`. */
   expires_at: readBy(readExpiry, z.iso.datetime().optional()).optional(),
@@ -183,6 +190,7 @@ const deviceSchema = z.object({
   address: z.string(),
   network: z.string().optional(),
   more_networks: z.array(z.string()).optional(),
+  refused_ipv6: z.array(z.string()).optional(),
   groups: z.array(z.string()),
   expires_at: instant.optional(),
   is_expired: z.boolean(),

@@ -19,7 +19,14 @@ export const importedServerOperations = {
     path: "/v1/imported-server/check",
     summary: "Whether the called gateway can take over a WireGuard server with this key and port",
     body: z.strictObject({ public_key: key, port }),
-    reply: z.object({ is_port_taken: z.boolean() }),
+    reply: z.object({
+      is_port_taken: z.boolean(),
+      /**
+       * The gateway's IPv4 addresses with their prefix lengths, except on tunnels and container bridges. Absent before 0.8,
+       * and if the data plane cannot keep a server's address.
+       */
+      addresses: z.array(z.object({ cidr: z.string(), link: z.string(), has_default_route: z.boolean() })).optional(),
+    }),
   },
   putImportedServer: {
     ...write,

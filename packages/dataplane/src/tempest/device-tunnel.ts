@@ -107,12 +107,12 @@ export class DeviceTunnel {
       const last = mayCall ? await this.#lastEndpoints(status) : undefined;
       const presharedKeys = await this.#storedPresharedKeys();
       const peers = live.map(
-        ({ public_key: publicKey, cidrs }) =>
+        ({ public_key: publicKey, cidrs, refused_ipv6 = [] }) =>
           ({
             type: "roaming",
             publicKey,
             presharedKey: presharedKeys[publicKey],
-            allowedIps: withIpv6(cidrs),
+            allowedIps: [...withIpv6(cidrs), ...refused_ipv6],
             lastEndpoint: last?.[publicKey],
           }) as const,
       );

@@ -7,6 +7,8 @@ import { shortNames } from "@arctic/planner";
 import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import { settingsFor } from "../../gateway/failover/gateway-keys.ts";
 import type { DeviceService } from "../../gateway/network/device-files.ts";
+import { wiredAddresses } from "../../gateway/network/own-addresses.ts";
+import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { LocalMetadata } from "../../storage/store/store.ts";
 import { Problem } from "../http/problem.ts";
@@ -20,8 +22,10 @@ export const importedServerHandlers: Pick<
 > = {
   checkImportedServer: async (call) => {
     const is_port_taken = await isPortTaken(call, call.body.port);
-    checkFilesSurvive(call.peer(), call.body);
-    return reply({ is_port_taken });
+    const peer = call.peer();
+    checkFilesSurvive(peer, call.body, await connectedKeys(call));
+    const canKeepAddress = gatewayReportOf(peer, peer.identity.peerId)?.plan_level !== undefined;
+    return reply({ is_port_taken, ...(canKeepAddress && { addresses: wiredAddresses() }) });
   },
   putImportedServer: async (call) => {
     const peer = call.peer();
@@ -29,7 +33,7 @@ export const importedServerHandlers: Pick<
     const public_key = wireguardPublicKey(Buffer.from(private_key, "base64url"));
     if (await isPortTaken(call, port))
       throw new Problem("CONFLICT", `another program has UDP port ${port}: first stop the old WireGuard interface`);
-    checkFilesSurvive(peer, { public_key, port });
+    checkFilesSurvive(peer, { public_key, port }, await connectedKeys(call));
     const before = settingsFor(public_key, peer.metadata);
     const entries = Object.entries({ ...before?.preshared_keys, ...call.body.preshared_keys });
     const preshared_keys = Object.fromEntries(entries.filter((entry): entry is [string, string] => entry[1] !== null));
@@ -64,18 +68,37 @@ async function isPortTaken(call: Pick<Call<"putImportedServer">, "context">, por
   return (await askDataplane(call, (dataplane) => dataplane.devices({ check_port: port }))).is_port_taken === true;
 }
 
-/** Throws Problem if a device or a failover depends on another key or port than the wanted one. */
-function checkFilesSurvive(peer: LocalPeer, wanted: DeviceService | undefined): void {
+/** Returns the keys of the devices that have ever had a handshake with this gateway. */
+async function connectedKeys(call: Pick<Call<"putImportedServer">, "context">): Promise<ReadonlySet<string>> {
+  const { history, peers } = await askDataplane(call, (dataplane) => dataplane.devices({}));
+  const present = peers.flatMap(({ public_key, handshake_at }) => (handshake_at === undefined ? [] : public_key));
+  return new Set([...Object.keys(history?.handshakes ?? {}), ...present]);
+}
+
+/**
+ * Throws Problem if a device or a failover depends on another key or port than the wanted one. A port that no device has
+ * used yet may be corrected.
+ */
+function checkFilesSurvive(
+  peer: LocalPeer,
+  wanted: DeviceService | undefined,
+  connected: ReadonlySet<string> = new Set(),
+): void {
   const self = peer.identity.peerId;
   const gateway = peer.nameOf(self);
   const failover = failoverOf(peer.policy.failovers, self);
   const present = (failover === undefined && peer.metadata.imported_server) || peer.devices.service;
   const hasKey = wanted !== undefined && present?.public_key === wanted.public_key;
   if (hasKey && present.port === wanted.port) return;
-  const names = peer.policy.allDevices.filter(({ peer_id }) => peer_id === self).map(({ name }) => name);
+  const devices = peer.policy.allDevices.filter(({ peer_id }) => peer_id === self);
+  const names = devices.filter(({ public_key }) => !hasKey || connected.has(public_key)).map(({ name }) => name);
+  if (names.length > 0 && hasKey)
+    throw new Problem(
+      "CONFLICT",
+      `${shortNames(names)} connected to ${gateway} on UDP port ${present.port}, and would be cut off: keep ListenPort = ${present.port}, and let the host's firewall redirect port ${wanted.port} to it`,
+    );
   if (names.length > 0) {
-    const why =
-      wanted === undefined ? "still has devices" : `already has devices under another ${hasKey ? "port" : "key"}`;
+    const why = wanted === undefined ? "still has devices" : "already has devices under another key";
     throw new Problem(
       "CONFLICT",
       `${gateway} ${why}, and their files would stop working: first delete or move ${shortNames(names)}`,

@@ -82,11 +82,17 @@ export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, se
   const lans = networksByDevice.get(undefined) ?? [];
   const mapped = lans.filter(({ as, addresses }) => as !== undefined && addresses.family === 4);
   const peers = devices.flatMap((device) => {
-    const { name, public_key, expires_at } = device;
+    const { name, public_key, expires_at, refused_ipv6 } = device;
     const cidrs = networksByDevice.get(name)?.map(({ cidr }) => cidr);
     if (cidrs === undefined) return [];
     const seesMapped = mapped.length > 0 && routesMappedAddresses(policy.issuedFileOf?.(device)?.routes, mapped);
-    return { public_key, cidrs, ...(expires_at && { expires_at }), ...(seesMapped && { sees_mapped: true as const }) };
+    return {
+      public_key,
+      cidrs,
+      ...(expires_at && { expires_at }),
+      ...(refused_ipv6 && { refused_ipv6: [...refused_ipv6] }),
+      ...(seesMapped && { sees_mapped: true as const }),
+    };
   });
   if (peers.length === 0) return undefined;
   return {

@@ -20,11 +20,13 @@ import { completeFiles, pendingFileOf, saveKeys } from "../../import/device-file
 import type { DeviceRow } from "../../import/device-list.ts";
 import { readDeviceList } from "../../import/device-list.ts";
 import { mistakeAt } from "../../import/mistake.ts";
+import { oldAccessLines } from "../../import/old-access.ts";
 import { isServerFile, readServerFile, type ServerFile } from "../../import/server-file.ts";
-import { oldAccessLines, planServerImport } from "../../import/server-plan.ts";
+import { planServerImport } from "../../import/server-plan.ts";
 import type { GlobalFlags } from "../../oclif/base-command.ts";
 import { directClient } from "../../session/direct-client.ts";
 import { pickPeer } from "../../session/pick.ts";
+import { targetOf } from "../../session/target.ts";
 import { withNextStep } from "../../session/write-outcome.ts";
 import { say } from "../../view/output.ts";
 import { oneLine } from "../../view/table.ts";
@@ -45,7 +47,10 @@ export default class DevicesImport extends PolicyCommand {
     file: Args.string({ ignoreStdin: true, description: "The server's file or the list, or - for stdin." }),
   };
   static override flags = {
-    peer: Flags.string({ helpValue: "PEER", summary: "Name or id of the gateway. Default: the peer that is called." }),
+    peer: Flags.string({
+      helpValue: "PEER",
+      summary: "Name or id of the gateway. Default: the default peer, or the one at --url.",
+    }),
     group: listFlag("GROUPS", "Groups of the devices, unless a list has its own. Default for a server: PEER-clients."),
     out: Flags.string({
       helpValue: "FOLDER",
@@ -67,7 +72,7 @@ export default class DevicesImport extends PolicyCommand {
     const source = text === undefined ? undefined : isServerFile(text) ? readServerFile(text) : readDeviceList(text);
     const session = await this.connect(flags);
     const peers = await session.client.allPeers();
-    const gateway = pickPeer(peers, given.peer ?? peers.find(({ is_local }) => is_local)?.id ?? "");
+    const gateway = given.peer === undefined ? targetOf(session, flags, peers) : pickPeer(peers, given.peer);
     if (Array.isArray(source)) return this.#importList(session.client, source, gateway, peers, flags);
     try {
       const client = await directClient(session, flags, gateway);
@@ -90,7 +95,7 @@ export default class DevicesImport extends PolicyCommand {
     if (flags.out !== undefined) throw usageFailure("--out is only for a list: a server's clients keep their files.");
     const { privateKey: private_key, port } = file;
     const public_key = wireguardPublicKey(Buffer.from(private_key, "base64url"));
-    const { is_port_taken } = await client.checkImportedServer({ public_key, port });
+    const { is_port_taken, addresses } = await client.checkImportedServer({ public_key, port });
     const blocked = `another program on ${gateway.name} has UDP port ${port}, probably the old WireGuard interface.`;
     const next = "Stop it before the import, for example with systemctl disable --now wg-quick@wg0.";
     if (is_port_taken && !flags["dry-run"])
@@ -101,6 +106,7 @@ export default class DevicesImport extends PolicyCommand {
     const target = {
       gateway,
       groups,
+      addresses,
       reinstates: flags.reinstate === true,
       cluster: (await observeAccess(client)) as ObservedAccess,
     };
@@ -117,11 +123,13 @@ export default class DevicesImport extends PolicyCommand {
     );
     const { is_changed } = await client.putImportedServer({ private_key, port, preshared_keys });
     const added = await add(client, changes);
-    const unchanged = is_changed ? "Stored the server's keys. The file has no new devices." : NOTHING_NEW;
+    const unchanged = is_changed ? "Stored the server's keys and port. The file has no new devices." : NOTHING_NEW;
+    const advice =
+      added.length === 0 ? [] : oldAccessLines({ ...target, cluster: (await observeAccess(client)) as ObservedAccess });
     this.print(flags, { added, not_carried_over: omissions }, () =>
       added.length === 0
         ? unchanged
-        : [`Imported ${countText(added)}. Existing files keep working.`, ...oldAccessLines(target)].join("\n"),
+        : [`Imported ${countText(added)}. Existing files keep working.`, ...advice].join("\n"),
     );
   }
 
@@ -201,6 +209,8 @@ function fieldsOfRow({ line, flags }: DeviceRow, peers: readonly Peer[]): Partia
 }
 
 function changeText(change: PolicyChange): string {
+  if (change.type === "network" && change.value !== null)
+    return `keep the server's address ${change.value.cidr.replace("/32", "")}, as the network ${change.name}`;
   if (change.type === "network") return `delete the network ${change.name}, which has the clients' addresses`;
   if (change.type === "suspension") return `suspend ${change.name}, which the file has disabled`;
   const { name, value } = change as { name: string; value: DeviceInput };

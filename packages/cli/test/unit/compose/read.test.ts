@@ -91,6 +91,10 @@ describe("a compose file", () => {
     expect(formatCompose(TEMPLATE, "f")).toBe(TEMPLATE);
   });
 
+  test.each(["", "\n", "# later\n"])("formatting names the cause for the empty file %j", (text) => {
+    expect(() => formatCompose(text, "f")).toThrow("f is empty");
+  });
+
   test("formatting orders fields, keeps comments and is idempotent", () => {
     const text = `peers:\n- address: a:1 # here\n  name: a\nversion: v1\n`;
     const once = formatCompose(text, "f");

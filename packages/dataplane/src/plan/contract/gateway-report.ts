@@ -27,7 +27,7 @@ export type NetworkFaultCode = (typeof NETWORK_FAULTS)[number];
 
 /**
  * What a data plane accepts in a plan. Each level includes the lower ones.
- * - 1: `own_addresses`.
+ * - 1: `own_addresses`, and `refused_ipv6` of a device.
  */
 export const PLAN_LEVEL = 1;
 

@@ -87,6 +87,7 @@ export const FAULT_CODES = [
   "resolver_port_taken",
   "forwarder_down",
   "dns_loop",
+  "reverse_loop",
   "flow_log_failed",
   "sysctls_read_only",
 ] as const;

@@ -88,6 +88,8 @@ const planDevices = z.strictObject({
       public_key: tunnelKey,
       cidrs: z.array(z.cidrv4()),
       expires_at: z.iso.datetime().optional(),
+      /** The IPv6 sources in an imported client's file. The host admits them in order to refuse their packets. */
+      refused_ipv6: z.array(z.cidrv6()).optional(),
       /**
        * Present if the device's file routes the mapped addresses of this host's networks. The device then sees clients
        * in those networks under their mapped addresses.

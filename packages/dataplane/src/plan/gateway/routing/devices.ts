@@ -40,26 +40,29 @@ export function withDeviceRoutes<T extends Pick<HostInfo, "routes">>(
 
 /** The devices' interface and its routes. `hostRouting` creates the rules that lead to these routes. */
 export function deviceObjects(table: RouteTable, hostInfo: HostInfo): Partial<DesiredObjects> {
-  return merged(ipv4Objects(table), familiesOf(hostInfo).includes(6) ? IPV6_OBJECTS : {}, {
+  return merged(ipv4Objects(table), familiesOf(hostInfo).includes(6) ? ipv6Objects(table) : {}, {
     addresses: table.hasResolver ? [{ link: DEVICE_LINK, cidr: UNUSED_CIDR, owner }] : [],
   });
 }
 
 /** The host needs a route to a device's IPv6 address to refuse its packets. */
-const IPV6_OBJECTS: Partial<DesiredObjects> = {
-  sysctls: [{ path: disableIpv6Path(DEVICE_LINK), value: "0", isForeign: false, owner }],
-  addresses: [{ link: DEVICE_LINK, cidr: LINK_LOCAL_CIDR, owner }],
-  routes: [
-    {
-      family: 6,
-      table: DEVICE_TABLES.open,
-      type: "unicast",
-      destination: DEVICE_IPV6_PREFIX,
-      link: DEVICE_LINK,
-      owner,
-    },
-  ],
-};
+function ipv6Objects({ access }: RouteTable): Partial<DesiredObjects> {
+  const imported = access?.devices?.peers.flatMap(({ refused_ipv6 = [] }) => refused_ipv6) ?? [];
+  return {
+    sysctls: [{ path: disableIpv6Path(DEVICE_LINK), value: "0", isForeign: false, owner }],
+    addresses: [{ link: DEVICE_LINK, cidr: LINK_LOCAL_CIDR, owner }],
+    routes: [...new Set([DEVICE_IPV6_PREFIX, ...imported])].map(
+      (destination): DesiredRoute => ({
+        family: 6,
+        table: DEVICE_TABLES.open,
+        type: "unicast",
+        destination,
+        link: DEVICE_LINK,
+        owner,
+      }),
+    ),
+  };
+}
 
 function ipv4Objects({ devices }: RouteTable): Partial<DesiredObjects> {
   const setting = (name: string) => ({

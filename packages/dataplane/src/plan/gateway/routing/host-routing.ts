@@ -1,5 +1,4 @@
 import { createHash } from "node:crypto";
-import { DEVICE_IPV6_PREFIX } from "@arctic/core/match";
 import { type Cidr, formatCidr, Prefixes, parseCidr } from "../../../base/addresses/cidr.ts";
 import type {
   DesiredNeighbour,
@@ -200,7 +199,7 @@ function routerParts(family: 4 | 6, rule: MakeRule, { routers, hasDevices }: Rou
 function deviceIpv6Parts(rule: MakeRule): Parts {
   const rules = [
     rule("hairpin", { inLink: DEVICE_LINK }, "blackhole"),
-    rule("hairpin", { inLink: "lo", destination: DEVICE_IPV6_PREFIX }, DEVICE_TABLES.open),
+    rule("hairpin", { inLink: "lo" }, DEVICE_TABLES.open),
   ];
   return { routes: [], rules };
 }

@@ -1,0 +1,126 @@
+/**
+ * Runs a server with plain WireGuard, imports its file, follows the printed advice, and compares. What worked before
+ * must work afterwards, with the same source address, unless the import has said beforehand that it stops.
+ */
+import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { eventually, must } from "../manual/support/commands.ts";
+import { makeSites, type Sites } from "../manual/support/sites.ts";
+import { BEHIND_PHONE, SERVER_IPV6, type Server } from "./servers.ts";
+
+const WEB = "198.51.100.10";
+const PORT = 7000;
+const FORWARDED_PORT = 8443;
+const SETTLE_LIMIT_MS = 40_000;
+const TELLER = `require("net").createServer((s) => s.on("error", () => {}).end(s.remoteAddress)).listen(${PORT}, () => console.log("ready"))`;
+
+interface Probe {
+  readonly name: string;
+  readonly machine: string;
+  readonly line: string;
+  /** The words with which the plan may announce that the probe stops working, and the outcomes that it may then have. */
+  readonly mayStop?: { readonly words: string; readonly outcomes: readonly string[] };
+}
+
+function probesOf({ host, address, clients, isFullTunnel, isDualStack, hasRouter }: Server): Probe[] {
+  const [laptop = "", phone = ""] = clients.map((client) => client.address);
+  const tcp = (machine: string, to: string, port = PORT): Probe => ({
+    name: `tcp from ${machine} to ${to}:${port}`,
+    machine,
+    line: `timeout 3 bash -c 'cat </dev/tcp/${to}/${port}'`,
+  });
+  const both = (machine: string, to: string): Probe[] => [
+    tcp(machine, to),
+    { name: `ping from ${machine} to ${to}`, machine, line: `ping -c 1 -W 2 ${to} >/dev/null && echo answered` },
+  ];
+  const forward = { words: "port forward", outcomes: ["fails", "hangs"] };
+  return [
+    ...both("laptop", phone),
+    ...both("laptop", address),
+    ...both(host.machine, laptop),
+    { name: "the server's resolver", machine: "laptop", line: `dig +short +tries=1 +time=2 @${address} wiki.example` },
+    ...(host.lanHost ? [...both("laptop", host.lanHost), ...both("client", laptop)] : []),
+    ...(hasRouter ? [...both("laptop", BEHIND_PHONE.address), tcp(host.machine, BEHIND_PHONE.address)] : []),
+    ...(isFullTunnel
+      ? [...both("laptop", WEB), { ...tcp("internet", host.publicAddress, FORWARDED_PORT), mayStop: forward }]
+      : []),
+    ...(isDualStack ? [{ ...tcp("laptop", SERVER_IPV6), mayStop: { words: "IPv6", outcomes: ["fails"] } }] : []),
+  ];
+}
+
+async function outcomeOf(sites: Sites, { machine, line }: Probe): Promise<string> {
+  const { code, output } = await sites.run(machine, line);
+  return code === 0 ? `gives ${output.trim()}` : code === 124 ? "hangs" : "fails";
+}
+
+async function startOldServer(sites: Sites, server: Server): Promise<void> {
+  const { host, clients, file } = server;
+  const up = (text: string) =>
+    `umask 077; mkdir -p /etc/wireguard; echo '${text}' >/etc/wireguard/wg0.conf; wg-quick up wg0`;
+  await must(sites, "internet", `ip address add ${WEB} dev lo; ip route add ${host.publicAddress} dev br0 src ${WEB}`);
+  await must(sites, "phone", `ip address add ${BEHIND_PHONE.address} dev lo`);
+  await must(
+    sites,
+    host.machine,
+    `set -e; ${up(file)}; sysctl -qw net.ipv4.ip_forward=1
+    dnsmasq --conf-file=/dev/null --no-resolv --pid-file --local-service --host-record=wiki.example,192.0.2.7
+    nft 'add table ip site; add chain ip site out { type nat hook postrouting priority srcnat; }; add rule ip site out oifname wan0 masquerade
+      add chain ip site in { type nat hook prerouting priority dstnat; }
+      add rule ip site in iifname wan0 tcp dport ${FORWARDED_PORT} dnat to ${clients[0]?.address}:${PORT}'`,
+  );
+  for (const client of clients) await must(sites, client.name, up(client.file));
+  for (const machine of [host.machine, "laptop", "phone", "client", "internet"])
+    await must(
+      sites,
+      machine,
+      `${process.execPath} -e '${TELLER}' >log 2>&1 & until grep -qs ready log; do sleep 0.1; done`,
+    );
+  for (const { name } of clients) await eventually(sites, name, `ping -c 1 -W 1 ${server.address}`);
+}
+
+/** Returns the import's plan, and each printed command that has failed. */
+async function takeOver(sites: Sites, { host, clients }: Server): Promise<{ plan: string; failures: string[] }> {
+  const on = (line: string) => must(sites, host.machine, line);
+  await on("arctic init --name server");
+  const plan = await on("arctic devices import /etc/wireguard/wg0.conf --dry-run");
+  await on('wg-quick down wg0; while [ -n "$(ss -Hlunp | grep wireguard-go | grep -v :51840)" ]; do sleep 0.1; done');
+  const failures: string[] = [];
+  for (const [line] of (await on("arctic devices import /etc/wireguard/wg0.conf")).matchAll(/(?<=^ +)arctic .*/gm)) {
+    const { code, output } = await sites.run(host.machine, line);
+    if (code !== 0) failures.push(`${line} fails: ${output}`);
+  }
+  // A client would otherwise wait 15 seconds before its next handshake.
+  for (const { name } of clients) await must(sites, name, "wg-quick down wg0; wg-quick up wg0");
+  return { plan, failures };
+}
+
+/** Returns the differences as human-readable text. */
+export async function compareImport(server: Server): Promise<string[]> {
+  const sites = await makeSites();
+  return withCleanup(sites.destroy, async () => {
+    await startOldServer(sites, server);
+    const probes = probesOf(server);
+    const before = await Promise.all(probes.map((probe) => outcomeOf(sites, probe)));
+    const broken = probes.filter((_, at) => !before[at]?.startsWith("gives"));
+    if (broken.length > 0) return broken.map(({ name }) => `${name} does not work with plain WireGuard`);
+    const { plan, failures } = await takeOver(sites, server);
+    const misnamed = server.clients.filter(
+      ({ name, address }) => !new RegExp(`add ${name} \\(${address}[,)]`).test(plan),
+    );
+    const endsAt = performance.now() + SETTLE_LIMIT_MS;
+    for (;;) {
+      const after = await Promise.all(probes.map((probe) => outcomeOf(sites, probe)));
+      const differences = probes.flatMap(({ name, mayStop }, at) => {
+        const isAnnounced = mayStop && plan.includes(mayStop.words) && mayStop.outcomes.includes(after[at] ?? "");
+        return after[at] === before[at] || isAnnounced
+          ? []
+          : `${name} ${before[at]} with WireGuard, and ${after[at]} after the import`;
+      });
+      if (differences.length === 0 || performance.now() > endsAt)
+        return [
+          ...failures,
+          ...misnamed.map(({ name }) => `${name} has lost its name or its address:\n${plan}`),
+          ...differences,
+        ];
+    }
+  });
+}
