@@ -49,8 +49,9 @@ function works(setup: Setup, { outcomes }: Seen, { name, to, from }: Probe): boo
   return to.type === "web" && from !== undefined && from.device === undefined && hasNat(setup, from);
 }
 
-function hasNat({ hosts }: Setup, { site }: Lan): boolean {
-  return hosts.some(({ name, configuration }) => name === site && configuration === "masquerade");
+/** That host's firewall forwards only its first LAN, and not its guests. */
+function hasNat({ hosts }: Setup, { site, name: lan }: Lan): boolean {
+  return lan !== "guests" && hosts.some(({ name, configuration }) => name === site && configuration === "masquerade");
 }
 
 /** The same for a probe before and after its destination is mapped. */
@@ -96,7 +97,8 @@ function wrongClaimAbout(
   // The manual says that a line for a LAN includes what its gateway answers without a rule of its own.
   const isImplied =
     to.type === "gateway" &&
-    (probe.kind === "icmp" || setup.hosts.some(({ name, allowHost }) => name === to.gateway && allowHost !== "none"));
+    (probe.kind === "icmp" ||
+      setup.hosts.some(({ name, allowHost }) => siteOf(name) === siteOf(to.gateway) && allowHost !== "none"));
   let possible = [was];
   for (const { line, opens, closes } of previews) {
     const opened = about(opens, names);

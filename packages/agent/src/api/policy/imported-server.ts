@@ -8,7 +8,7 @@ import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import { settingsFor } from "../../gateway/failover/gateway-keys.ts";
 import type { DeviceService } from "../../gateway/network/device-files.ts";
 import { wiredAddresses } from "../../gateway/network/own-addresses.ts";
-import { gatewayReportOf } from "../../peer/gateway-record.ts";
+import { probesOfTwins } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { LocalMetadata } from "../../storage/store/store.ts";
 import { Problem } from "../http/problem.ts";
@@ -24,7 +24,9 @@ export const importedServerHandlers: Pick<
     const is_port_taken = await isPortTaken(call, call.body.port);
     const peer = call.peer();
     checkFilesSurvive(peer, call.body, await connectedKeys(call));
-    const canKeepAddress = gatewayReportOf(peer, peer.identity.peerId)?.plan_level !== undefined;
+    // Ask the data plane itself, because a host that has just started has no report yet.
+    const gateway = await askDataplane(call, (dataplane) => dataplane.gateway({ twins: probesOfTwins(peer) }));
+    const canKeepAddress = gateway.plan_level !== undefined;
     return reply({ is_port_taken, ...(canKeepAddress && { addresses: wiredAddresses() }) });
   },
   putImportedServer: async (call) => {
