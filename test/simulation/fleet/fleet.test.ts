@@ -24,3 +24,10 @@ it("shared values, members and removals outlast deploys, restarts and wrong cloc
     /^seed 1: as the model; deploy \d+, removal in a partition \d+, restart \d+, wrong clock \d+\n$/,
   );
 }, 180_000);
+
+it("each call keeps its promise in drawn histories", async () => {
+  const said = await simulate("--promises", "--from", "97", "--seeds", "12");
+  expect(said).toMatch(/^(seed \d+: as the model; .*\n){12}$/);
+  for (const event of ["deploy", "flood", "job", "partition", "race", "restart", "rotation"])
+    expect(said).toContain(event);
+}, 180_000);

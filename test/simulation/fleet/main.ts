@@ -1,4 +1,4 @@
-/** `npm run simulate:fleet -- [--succession | --deploys] [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
+/** `npm run simulate:fleet -- [--succession | --deploys | --promises] [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { usePlainChannel } from "../team/world.ts";
 
@@ -6,8 +6,9 @@ const { values } = parseFlags({
   options: {
     succession: { type: "boolean" },
     deploys: { type: "boolean" },
+    promises: { type: "boolean" },
     replicas: { type: "string", default: "5" },
-    replacements: { type: "string", default: "1000" },
+    replacements: { type: "string" },
     seeds: { type: "string", default: "1" },
     from: { type: "string", default: "1" },
   },
@@ -16,7 +17,11 @@ usePlainChannel();
 const { Succession } = await import("./succession.ts");
 const { Deploys } = await import("./deploys.ts");
 const { Churn } = await import("./churn.ts");
-const Simulation = (values.succession && Succession) || (values.deploys && Deploys) || Churn;
+const { Promises } = await import("./promises.ts");
+const Simulation =
+  (values.succession && Succession) || (values.deploys && Deploys) || (values.promises && Promises) || Churn;
+// A history of promises is short, so that many seeds draw many fleets.
+values.replacements ??= values.promises ? "12" : "1000";
 
 const replacements = numberOf("replacements");
 for (let seed = numberOf("from"); seed < numberOf("from") + numberOf("seeds"); seed += 1) {
@@ -27,7 +32,7 @@ for (let seed = numberOf("from"); seed < numberOf("from") + numberOf("seeds"); s
   if (failure !== undefined) process.exitCode = 1;
 }
 
-function numberOf(flag: Exclude<keyof typeof values, "succession" | "deploys">): number {
+function numberOf(flag: Exclude<keyof typeof values, "succession" | "deploys" | "promises">): number {
   const number = Number(values[flag]);
   if (Number.isInteger(number) && number > 0) return number;
   console.error(`--${flag} ${values[flag]} is not a positive whole number`);

@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 import type { clock, Platform } from "@arctic/host/internal";
 import type { Backend } from "@arctic/team";
 import type { Random } from "@arctic/testkit/base/random.ts";
-import type { Pipe } from "../../../packages/host/src/transport/pipe.ts";
+import type { Acceptor, Pipe } from "../../../packages/host/src/transport/pipe.ts";
 import type { openTeamOn } from "../../../packages/team/src/team/open-team.ts";
 import { createFakeCrypto } from "../fake-crypto.ts";
 
@@ -28,6 +28,10 @@ export class Process {
   isKilled = false;
   /** Processes on different sides of a partition do not reach each other. */
   side = 0;
+  /** How long a connection to this process takes to open. */
+  acceptDelayMs = 0;
+  /** As after SIGSTOP, the process runs nothing until then. */
+  pausedUntilMs = 0;
   readonly computer: Computer;
   readonly pipes = new Set<Pipe>();
 
@@ -42,10 +46,13 @@ interface Event {
   run: (() => void) | undefined;
 }
 
-type Accept = (pipe: Pipe, remoteHost: string) => void;
+interface Listener {
+  readonly process: Process;
+  readonly acceptor: Acceptor;
+}
 
 const STARTS_AT = Date.UTC(2030, 0, 1);
-const DIAL_TIMEOUT_MS = 4_000;
+const DIAL_TIMEOUT_MS = { member: 4_000, search: 8_000 };
 
 /** Loads the sources from a checkout of this repository, which may be an older version. */
 export async function loadLibrary(checkout: string): Promise<Library> {
@@ -67,7 +74,7 @@ export class World {
   readonly #random: Random;
   /** Sorted with the latest event first. */
   readonly #events: Event[] = [];
-  readonly #listenerByAddress = new Map<string, { readonly process: Process; readonly accept: Accept }>();
+  readonly #listenerByAddress = new Map<string, Listener>();
   /** The process that is currently running. Its promises settle before the next event. */
   #running: Process | undefined;
 
@@ -82,11 +89,19 @@ export class World {
   /**
    * Runs code in a process, and advances time until the code finishes. Rejects if that takes longer than `withinMs`.
    */
-  async call<T>(process: Process, code: () => T | Promise<T>, withinMs = 600_000): Promise<T> {
+  call<T>(process: Process, code: () => T | Promise<T>, withinMs = 600_000): Promise<T> {
+    return this.finish(this.start(process, code), withinMs);
+  }
+
+  /** Schedules code in a process, without advancing time. */
+  start<T>(process: Process, code: () => T | Promise<T>, delayMs = 0): Promise<T> {
+    return new Promise<T>((resolve) => this.#schedule(process, delayMs, () => resolve((async () => code())())));
+  }
+
+  /** Advances time until a promise settles. Rejects if that takes longer than `withinMs`. */
+  async finish<T>(work: Promise<T>, withinMs = 600_000): Promise<T> {
     let isDone = false;
-    const result = new Promise<T>((resolve) => {
-      this.#schedule(process, 0, () => resolve((async () => code())()));
-    }).finally(() => {
+    const result = work.finally(() => {
       isDone = true;
     });
     result.catch(() => undefined);
@@ -109,26 +124,41 @@ export class World {
     return {
       crypto: createFakeCrypto(this.#random.fork()),
       openBackend: async () => this.#backendOf(process),
-      connect: async (address) => {
-        await new Promise<void>((resolve) => this.#schedule(process, 1, resolve));
-        const listener = this.#listenerByAddress.get(address);
-        if (listener === undefined || listener.process.isKilled) throw new Error("connection refused");
-        if (listener.process.side !== process.side) {
-          await new Promise<void>((resolve) => this.#schedule(process, DIAL_TIMEOUT_MS, resolve));
-          throw new Error("no answer in time");
-        }
-        const [near, far] = this.#pipesBetween(process, listener.process);
-        this.#schedule(listener.process, 0, () => listener.accept(far, process.computer.name));
+      connect: async (address, cluster, isSearch) => {
+        const { process: other, acceptor } = await this.#reach(process, address, isSearch);
+        if ((acceptor.cluster ?? cluster) !== cluster) throw new Error("the connection was closed");
+        const [near, far] = this.#pipesBetween(process, other);
+        this.#schedule(other, 0, () => acceptor.accept(far, process.computer.name));
         return near;
       },
-      listen: async (_, acceptor) => {
+      ask: async (address, cluster, sealed) => {
+        const { process: other, acceptor } = await this.#reach(process, address, true);
+        this.#schedule(other, 0, () => acceptor.onSealedInvites?.(sealed));
+        return { is_member: acceptor.cluster === cluster, sealed: acceptor.sealedInvites ?? [], listener: address };
+      },
+      listen: async (_, given) => {
         // Version 0.4 passes the function itself.
-        const accept = acceptor.accept ?? acceptor;
+        const acceptor = typeof given === "function" ? ({ accept: given } as unknown as Acceptor) : given;
         const address = `${process.computer.name}:1`;
-        this.#listenerByAddress.set(address, { process, accept });
+        this.#listenerByAddress.set(address, { process, acceptor });
         return { addresses: [address], close: async () => void this.#listenerByAddress.delete(address) };
       },
     };
+  }
+
+  /** Waits for as long as a connection takes to open. Rejects if it is refused, or times out. */
+  async #reach(process: Process, address: string, isSearch = false): Promise<Listener> {
+    const wait = (ms: number) => new Promise<void>((resolve) => this.#schedule(process, ms, resolve));
+    await wait(1);
+    const listener = this.#listenerByAddress.get(address);
+    if (listener === undefined || listener.process.isKilled) throw new Error("connection refused");
+    const { side, acceptDelayMs, pausedUntilMs } = listener.process;
+    const timeoutMs = isSearch ? DIAL_TIMEOUT_MS.search : DIAL_TIMEOUT_MS.member;
+    const takesMs = side === process.side ? Math.max(acceptDelayMs, pausedUntilMs - this.elapsedMs) : timeoutMs;
+    if (takesMs > 0) await wait(Math.min(takesMs, timeoutMs));
+    if (takesMs >= timeoutMs) throw new DOMException("no answer in time", "TimeoutError");
+    if (listener.process.isKilled) throw new Error("connection reset");
+    return listener;
   }
 
   #backendOf(process: Process): Backend {
@@ -193,6 +223,10 @@ export class World {
       this.#events.pop();
       if (event.run === undefined || event.process?.isKilled) continue;
       this.elapsedMs = event.at;
+      if (event.process !== undefined && event.process.pausedUntilMs > event.at) {
+        this.#schedule(event.process, event.process.pausedUntilMs - event.at, () => event.run?.());
+        continue;
+      }
       this.#running = event.process;
       event.run();
       // Node runs this callback once the microtask queue is empty.

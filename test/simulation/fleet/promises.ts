@@ -1,0 +1,209 @@
+/** Draws histories of a fleet's life, in which `Witness` checks each call against the README's table of guarantees. */
+import { createHash } from "node:crypto";
+import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
+import { type Member, Witness } from "./witness.ts";
+
+/** One history in this many also deletes more values than a collection remembers. */
+const FLOODED_EVERY = 100;
+const FLOOD = 13_000;
+const FORGOTTEN_WITHIN_MS = 90_000;
+const CLOCK_ERRORS_MS = [0, 0, 0, 2_000, -2_000, 3_600_000, -3_600_000];
+
+export class Promises {
+  readonly counts = new Map<string, number>();
+  readonly #seed: number;
+  readonly #random: Random;
+  readonly #fleet: Witness;
+  /** The machine 0 has a disk in two of three fleets. */
+  readonly #hasStore: boolean;
+  #secrets: string[];
+
+  constructor(seed: number) {
+    this.#seed = seed;
+    this.#random = createRandom(seed);
+    this.#fleet = new Witness(this.#random.fork());
+    this.#hasStore = seed % 3 !== 0;
+    this.#secrets = [this.#newSecret()];
+  }
+
+  /** Rejects at the first broken promise. */
+  async run(starts: number): Promise<void> {
+    const fleet = this.#fleet;
+    await this.#startTogether(this.#pick([[0], [0, 1], [0, 1, 2]]));
+    await fleet.settle();
+    const events = {
+      deploy: () => this.#deploy(),
+      job: () => this.#job(),
+      partition: () => this.#writeInPartition(),
+      race: () => this.#race(),
+      rotation: () => this.#rotate(),
+      restart: () => this.#restart(),
+    };
+    while (fleet.started < starts) {
+      const [name, play] = this.#pick(Object.entries(events));
+      await this.#play(name, play);
+    }
+    if (this.#seed % FLOODED_EVERY === 0) await this.#play("flood", () => this.#flood());
+  }
+
+  async #play(name: string, event: () => Promise<void>): Promise<void> {
+    const fleet = this.#fleet;
+    this.counts.set(name, (this.counts.get(name) ?? 0) + 1);
+    try {
+      const writer = this.#pick(fleet.running);
+      await fleet.call(writer, () => fleet.write(writer, fleet.newId(), "put"));
+      await fleet.settle();
+      await event();
+      await fleet.settle();
+    } catch (error) {
+      throw new Error(`in a ${name}, ${(error as Error).message}`, { cause: error });
+    }
+  }
+
+  /** Each replica opens, and awaits `synced`. */
+  async #startTogether(machines: readonly number[], withinMs = 0): Promise<boolean> {
+    const fleet = this.#fleet;
+    const starts = machines.map(async (machine) => {
+      const member = await fleet.open(machine, {
+        secret: this.#secrets,
+        hasStore: machine === 0 && this.#hasStore,
+        clockOffsetMs: this.#pick(CLOCK_ERRORS_MS),
+        delayMs: Math.round(this.#random.between(0, withinMs)),
+      });
+      return fleet.synced(member);
+    });
+    return (await fleet.world.finish(Promise.all(starts))).every(Boolean);
+  }
+
+  /** New replicas start together while the old ones are hard to reach. If all are synced, the old ones end. */
+  async #deploy(): Promise<void> {
+    const fleet = this.#fleet;
+    const old = [...fleet.running];
+    const trouble = this.#pick(["none", "slow", "slow", "paused", "silent"]);
+    const pausedUntilMs = fleet.world.elapsedMs + this.#pick([3_000, 12_000, 40_000]);
+    for (const { process } of old) {
+      if (trouble === "slow") process.acceptDelayMs = this.#pick([1_000, 3_000, 6_000]);
+      if (trouble === "paused") process.pausedUntilMs = pausedUntilMs;
+      if (trouble === "silent") process.side = 1;
+    }
+    const areSynced = await this.#startTogether(fleet.freeMachines().slice(0, this.#pick([1, 2, 3])), 200);
+    if (trouble === "none" && !areSynced) throw new Error("synced() is false in a healthy fleet");
+    if (!areSynced) await fleet.settle();
+    for (const member of old) await this.#end(member, this.#pick(["leave", "close", "kill"]));
+  }
+
+  /** A job writes and ends, perhaps beside a second job, while the fleet may not hear it. */
+  async #job(): Promise<void> {
+    const fleet = this.#fleet;
+    const others = [...fleet.running];
+    const machines = fleet.freeMachines().filter((machine) => machine > 0);
+    await this.#startTogether(machines.slice(0, this.#pick([1, 2])));
+    await fleet.settle();
+    const jobs = fleet.running.filter((member) => !others.includes(member));
+    const trouble = this.#pick(["none", "paused", "silent"]);
+    for (const { process } of others) {
+      if (trouble === "paused") process.pausedUntilMs = fleet.world.elapsedMs + this.#pick([500, 8_000]);
+      if (trouble === "silent") process.side = 1;
+    }
+    const how = this.#pick(["leave", "close"] as const);
+    const ends = jobs.map(async (job) => {
+      await fleet.world.start(job.process, () => fleet.write(job, fleet.newId(), "put"));
+      const isDelivered = await fleet.end(job, how, this.#pick([0, 0, 5_500]));
+      if (trouble === "none" && !isDelivered) throw new Error(`${how}() reports a loss in a healthy fleet`);
+    });
+    await fleet.world.finish(Promise.all(ends));
+  }
+
+  /** Both sides write the same few ids, seconds apart. The ids may be new, so that a deletion can precede its value. */
+  async #writeInPartition(): Promise<void> {
+    const fleet = this.#fleet;
+    const ids = [fleet.newId(), fleet.newId()];
+    // Between replicas that have not seen each other's writes, their clocks decide.
+    const writers = fleet.running.filter(({ process }) => Math.abs(process.computer.clockOffsetMs) <= 2_000);
+    for (const { process } of fleet.running) process.side = this.#pick([0, 1]);
+    for (let left = writers.length > 0 ? 4 : 0; left > 0; left -= 1) {
+      const writer = this.#pick(writers);
+      await fleet.call(writer, () => fleet.write(writer, this.#pick(ids), this.#pick(["put", "delete"] as const)));
+      await fleet.world.pass(this.#pick([5_000, 30_000]));
+    }
+  }
+
+  /** All replicas write one id at once. Afterwards, each write that follows a `synced` wins, whatever the clocks say. */
+  async #race(): Promise<void> {
+    const fleet = this.#fleet;
+    const id = fleet.newId();
+    const writes = [...fleet.running, ...fleet.running, ...fleet.running].map((member) =>
+      fleet.world.start(member.process, () => fleet.write(member, id, "put"), this.#random.between(0, 40)),
+    );
+    await fleet.world.finish(Promise.all(writes));
+    for (const type of ["put", "delete", "put"] as const) {
+      const writer = this.#pick(fleet.running);
+      await fleet.world.finish(fleet.synced(writer));
+      await fleet.call(writer, () => fleet.write(writer, id, type));
+      await fleet.world.finish(fleet.synced(writer));
+    }
+  }
+
+  /** Changes the secret in the manual's two steps. */
+  async #rotate(): Promise<void> {
+    const fleet = this.#fleet;
+    const next = this.#newSecret();
+    if (fleet.running.length === 1) await this.#startTogether(fleet.freeMachines().slice(0, 1));
+    for (const secrets of [[next, ...this.#secrets], [next]]) {
+      this.#secrets = secrets;
+      for (const member of [...fleet.running]) {
+        await this.#end(member, "leave");
+        await this.#startTogether([member.machine]);
+        await fleet.settle();
+      }
+    }
+  }
+
+  /** The power fails. The machines return in any order, and some write before the others are back. */
+  async #restart(): Promise<void> {
+    const fleet = this.#fleet;
+    const machines = fleet.running.map(({ machine }) => machine);
+    for (const member of [...fleet.running]) fleet.kill(member);
+    await fleet.world.pass(this.#pick([1_000, 100_000]));
+    const early = machines.filter(() => this.#random.next() < 0.6);
+    await this.#startTogether(early, this.#pick([0, 3_000]));
+    for (const member of fleet.running) await fleet.call(member, () => fleet.write(member, fleet.newId(), "put"));
+    await this.#startTogether(
+      machines.filter((machine) => !early.includes(machine)),
+      this.#pick([0, 3_000]),
+    );
+  }
+
+  async #flood(): Promise<void> {
+    const fleet = this.#fleet;
+    // Deletions last longer while a member is down.
+    if (this.#hasStore && fleet.freeMachines().includes(0)) await this.#startTogether([0]);
+    await fleet.world.pass(FORGOTTEN_WITHIN_MS);
+    await fleet.settle();
+    const writer = this.#pick(fleet.running);
+    await fleet.call(writer, async () => {
+      for (let left = FLOOD; left > 0; left -= 1) {
+        await writer.node.flags.put(`brief ${left}`, left);
+        await writer.node.flags.delete(`brief ${left}`);
+      }
+    });
+    await fleet.world.pass(10_000);
+    for (const { name, node } of fleet.running)
+      if (node.core.node.registry.size >= FLOOD) throw new Error(`${name} keeps all deletions`);
+  }
+
+  /** The replica with a store closes in place of leaving, so that it stays a member. */
+  async #end(member: Member, how: string): Promise<void> {
+    const fleet = this.#fleet;
+    if (how === "kill") fleet.kill(member);
+    else await fleet.world.finish(fleet.end(member, how === "leave" && !member.hasStore ? "leave" : "close"));
+  }
+
+  #newSecret(): string {
+    return createHash("sha256").update(this.#random.bytes(16)).digest("hex");
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return this.#random.pick(items) as T;
+  }
+}
