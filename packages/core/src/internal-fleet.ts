@@ -1,6 +1,7 @@
 /** For Arctic's own packages of the same version. These exports are not for applications, and may change in any version. */
 
 export { ChaCha20Poly1305 } from "./crypto/noble-crypto.ts";
+export type { SyncCheck, SyncStatus } from "./node/dissemination/sync-checks.ts";
 export {
   type Checkpoint,
   checkpointIn,
@@ -8,6 +9,7 @@ export {
   MOST_KEPT,
   signCheckpoint,
 } from "./node/fleet/checkpoint.ts";
+export { deletionCheckpointKind, serialOf, signDeletionCheckpoint } from "./node/fleet/expired-deletions.ts";
 export { signForgotten } from "./node/fleet/forgotten.ts";
 export { type Lease, leaseIn, signLease } from "./node/fleet/lease.ts";
 export { RENEWED_AFTER } from "./node/fleet/leases.ts";

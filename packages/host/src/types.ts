@@ -14,7 +14,9 @@ export type {
   Operation,
   Peer,
   Records,
+  SharedChange,
   SharedSchemas,
+  SharedValues,
 } from "./node/contract.ts";
 export { defineKind, type Kind } from "./node/kind.ts";
 export { type Backend, type Entries, memoryBackend } from "./store/backend.ts";

@@ -2,14 +2,16 @@ import type { OperatorKey } from "../identity/identity.ts";
 import type { KindTable } from "../registry/kind.ts";
 import { Registry } from "../registry/registry.ts";
 import type { ClusterNode, NodeOptions } from "./contract/cluster-node.ts";
+import { SyncChecks, type SyncStatus } from "./dissemination/sync-checks.ts";
 import type { Extension } from "./extension.ts";
 import { Presence } from "./failure-detection/presence.ts";
 import { checkpointKind } from "./fleet/checkpoint.ts";
+import { deletionCheckpointKind } from "./fleet/expired-deletions.ts";
 import { Fleet } from "./fleet/fleet.ts";
 import { forgottenKind } from "./fleet/forgotten.ts";
 import { leaseKind } from "./fleet/lease.ts";
 import { Node } from "./node.ts";
-import { recordsKindTable, withSyncChecks } from "./records-node.ts";
+import { recordsKindTable } from "./records-node.ts";
 import { NodeState } from "./state/state.ts";
 
 export interface FleetNodeOptions extends NodeOptions {
@@ -18,6 +20,7 @@ export interface FleetNodeOptions extends NodeOptions {
   /** From {@link createFleetRegistry}, with the stored records already loaded. */
   readonly registry?: Registry | undefined;
   readonly hasPresence?: boolean;
+  readonly syncStatus?: () => SyncStatus;
 }
 
 /**
@@ -25,11 +28,12 @@ export interface FleetNodeOptions extends NodeOptions {
  * members. So it does not suit kinds whose records outlast their owner's membership.
  */
 export function createFleetNode(options: FleetNodeOptions): ClusterNode {
-  const withFleet: Extension = ({ state, apply, dialer }) => ({
+  const withFleet: Extension = ({ state, apply, dialer, heartbeats, flowControl }) => ({
+    syncChecks: new SyncChecks(state, heartbeats, flowControl, options.syncStatus),
     fleet: new Fleet(state, apply, dialer, options.confirmsWith),
     ...(options.hasPresence && { createReports: (events) => new Presence(state, events) }),
   });
-  return new Node(new NodeState(options, fleetKinds(options), options.registry), [withFleet, withSyncChecks]);
+  return new Node(new NodeState(options, fleetKinds(options), options.registry), [withFleet]);
 }
 
 /** Makes a fleet's node tell its application which members are running. */
@@ -43,5 +47,5 @@ export function createFleetRegistry(options: Pick<NodeOptions, "crypto" | "kinds
 }
 
 function fleetKinds({ kinds = [] }: Pick<NodeOptions, "kinds">): KindTable {
-  return recordsKindTable([...kinds, leaseKind, checkpointKind, forgottenKind]);
+  return recordsKindTable([...kinds, leaseKind, checkpointKind, forgottenKind, deletionCheckpointKind]);
 }

@@ -7,7 +7,7 @@ import { revocationKind } from "../kinds/revocation.ts";
 import { rotationKind } from "../kinds/rotation.ts";
 import type { KindTable } from "../registry/kind.ts";
 import type { ClusterNode, NodeOptions } from "./contract/cluster-node.ts";
-import { SyncChecks } from "./dissemination/sync-checks.ts";
+import { type SyncCheck, SyncChecks } from "./dissemination/sync-checks.ts";
 import type { Extension } from "./extension.ts";
 import { Node } from "./node.ts";
 import { NodeState } from "./state/state.ts";
@@ -22,7 +22,7 @@ const OWN_KINDS = [
   connectivityKind,
 ];
 
-export const withSyncChecks: Extension = ({ state, heartbeats, flowControl }) => ({
+const withSyncChecks: Extension = ({ state, heartbeats, flowControl }) => ({
   syncChecks: new SyncChecks(state, heartbeats, flowControl),
 });
 
@@ -39,11 +39,8 @@ export function createRecordsNode(options: NodeOptions): ClusterNode {
   return new Node(new NodeState(options, recordsKindTable(options.kinds)), [withSyncChecks]);
 }
 
-/**
- * Begins to check whether a node and its linked members hold what the other side holds now. Call the returned function
- * until it is true, and feed `wake` after each call. The node must come from `createRecordsNode` or `createFleetNode`.
- */
-export function beginSyncCheck(node: ClusterNode): () => boolean {
+/** The node must come from `createRecordsNode` or `createFleetNode`. */
+export function beginSyncCheck(node: ClusterNode): SyncCheck {
   return syncChecksOf(node).begin();
 }
 

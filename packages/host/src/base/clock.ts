@@ -36,3 +36,11 @@ export const POLL_MS = 20;
 export function sleep(delayMs: number): Promise<void> {
   return new Promise((resolve) => clock.after(delayMs, resolve));
 }
+
+/** Resolves to the promise's value, or to `undefined` if that takes longer than `withinMs`. */
+export function within<T>(withinMs: number, promise: Promise<T>): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    const cancel = clock.after(withinMs, () => resolve(undefined));
+    void promise.then(resolve, reject).finally(cancel);
+  });
+}

@@ -4,7 +4,7 @@ import { Listeners } from "../base/listeners.ts";
 import { checkedJson } from "../base/schema.ts";
 import type { InvalidItem, Item } from "./item-copy.ts";
 import { kindsOf } from "./item-record.ts";
-import { hasValue, Items } from "./items.ts";
+import { hasValue, Items, type ItemsOptions } from "./items.ts";
 import type { CollectionOptions } from "./schema.ts";
 import { Writer, type WriterHost } from "./writer.ts";
 
@@ -53,6 +53,7 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
 /** A collection's dependencies on its team. */
 export interface CollectionHost extends WriterHost {
   readonly me: string;
+  readonly onElect?: ItemsOptions["onElect"];
   /** The library's word for its cluster. */
   readonly team: string;
   /** Returns the library's own error for a HostError, with the subject in front of its message. */
@@ -69,6 +70,9 @@ export interface CollectionHost extends WriterHost {
 /** A collection, with the methods by which its team updates it. */
 export interface OpenCollection {
   readonly collection: Collection<unknown, unknown>;
+  readonly items: Pick<Items, "size" | "entriesOf">;
+  /** Gives an item a checked value, or deletes it. The change shows at once, and is not saved yet. Throws HostError. */
+  change(id: string, value: JsonValue | undefined): void;
   /** Applies new or changed records. Ignores records of other collections. */
   apply(records: readonly LiveRecord[]): void;
   /** Reloads if records of the collection were dropped, or if a writer's member or right has changed. */
@@ -85,8 +89,8 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const listeners = new Listeners();
   const iterators: Iterators = { isClosed: false, wakes: new Set() };
   const mayWrite = (member: string) => writers !== "admins" || host.isAdmin(member);
-  const { memberOf, isHeld } = host;
-  const items = new Items({ schema, isPerMember: writers === "author", memberOf, mayWrite, isHeld });
+  const { memberOf, isHeld, onElect } = host;
+  const items = new Items({ schema, isPerMember: writers === "author", memberOf, mayWrite, isHeld, onElect });
   const writer = new Writer(name, options, host);
   const apply = (records: readonly LiveRecord[]) => {
     const mine = records.filter(({ kind }) => kinds.includes(kind));
@@ -107,15 +111,15 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const review = (dropped: readonly string[]) => {
     if (items.hasWritersChanged || dropped.some((key) => kinds.some((kind) => key.startsWith(`${kind}|`)))) reload();
   };
+  const change = (id: string, value: JsonValue | undefined) => {
+    if (!mayWrite(host.me)) throw new HostError("write_refused", "only admins may change it");
+    // Show the change immediately. If it cannot be saved, the team reloads the collection.
+    apply(writer.write(id, items.entriesOf(id, host.me), value));
+  };
   const write = async (id: string, readValue: () => JsonValue | undefined) => {
     try {
       const value = readValue();
-      const entries = items.entriesOf(id, host.me);
-      if (value !== undefined || hasValue(entries)) {
-        if (!mayWrite(host.me)) throw new HostError("write_refused", "only admins may change it");
-        // Show the change immediately. If it cannot be saved, the team reloads the collection.
-        apply(writer.write(id, entries, value));
-      }
+      if (value !== undefined || hasValue(items.entriesOf(id, host.me))) change(id, value);
       await host.saved();
     } catch (error) {
       throw host.errorOf(error, `${name} ${id}`);
@@ -143,7 +147,7 @@ export function openCollection(name: string, options: CollectionOptions, host: C
     iterators.isClosed = true;
     for (const wake of iterators.wakes) wake();
   };
-  return { collection, apply, review, reload, close };
+  return { collection, items, change, apply, review, reload, close };
 }
 
 /** The running iterators over a collection. They end when it is closed. */

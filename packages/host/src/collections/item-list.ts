@@ -22,8 +22,8 @@ export class ItemList {
     this.#onMarked = onMarked;
   }
 
-  invalidate(key: string): void {
-    this.#view.invalidate(key);
+  invalidate(key: string, isGone: boolean): void {
+    this.#view.invalidate(key, isGone);
   }
 
   list(): readonly Item<unknown>[] {

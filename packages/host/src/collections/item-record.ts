@@ -1,10 +1,12 @@
 /** The records that store items: their kinds and their bodies. */
 import {
   canonicalJson,
+  isId,
   type JsonObject,
   type JsonValue,
   type KindDefinition,
   type LiveRecord,
+  type SignedRecord,
   versionAt,
 } from "@arctic/core";
 import { rankOfOldRecord } from "../compat/old-devices.ts";
@@ -75,11 +77,16 @@ export function compareRanks(a: LiveRecord, b: LiveRecord): number {
   return a.kind.startsWith("app.") ? compareStamps(rankOf(a), rankOf(b)) : 0;
 }
 
+/** True for the record of a shared value. An admin's key signs it, instead of a device's key. */
+export function isShared({ kind, owner }: SignedRecord): boolean {
+  return kind.startsWith("app.") && !isId("peer", owner);
+}
+
 export function timeOf({ body, version }: LiveRecord): Date {
   return new Date(typeof body.at === "number" ? body.at : versionAt(version));
 }
 
-export function isDeletion({ body }: LiveRecord): boolean {
+export function isDeletion({ body }: Pick<LiveRecord, "body">): boolean {
   return !Object.hasOwn(body, "value") && !Object.hasOwn(body, "text");
 }
 

@@ -24,6 +24,8 @@ export interface ItemsOptions {
   readonly mayWrite: (member: string) => boolean;
   /** Whether the node holds exactly this record. */
   readonly isHeld: (record: LiveRecord) => boolean;
+  /** Called when an item's value changes. An absent entry means that the item has no value. */
+  readonly onElect?: ((before: Entry | undefined, after: Entry | undefined) => void) | undefined;
 }
 
 /**
@@ -50,6 +52,11 @@ export class Items {
   /** True if a device with entries now belongs to another member, or if its right to write has changed. */
   get hasWritersChanged(): boolean {
     return [...this.#writerByDevice].some(([device, writer]) => writer !== this.#writerOf(device));
+  }
+
+  /** The number of items that have a value. */
+  get size(): number {
+    return this.#winnerByItem.size;
   }
 
   /** Applies a record that became current. True if the items have changed. */
@@ -144,9 +151,9 @@ export class Items {
     this.#invalidate(key);
   }
 
-  #invalidate(key: string): void {
-    this.#valid.invalidate(key);
-    this.#invalid.invalidate(key);
+  #invalidate(key: string, isGone = false): void {
+    this.#valid.invalidate(key, isGone);
+    this.#invalid.invalidate(key, isGone);
   }
 
   /** Finds the winner of an item. True if the item has changed. */
@@ -160,7 +167,8 @@ export class Items {
     // Drop the old winner's copy. That entry may win again, and its copy may be modified in the meantime.
     if (before?.given.copy) this.#lent.delete(before.given.copy);
     delete before?.given.copy;
-    this.#invalidate(key);
+    this.#invalidate(key, after === undefined);
+    this.#options.onElect?.(before, after);
     return true;
   }
 

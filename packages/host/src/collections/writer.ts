@@ -11,6 +11,8 @@ import { withUnknownFields } from "./unknown-fields.ts";
 /** A writer's dependencies on its device. */
 export interface WriterHost {
   readonly device: string;
+  /** True for shared values. Their deletions expire and their limits are fixed, so the writer keeps nothing about an id. */
+  readonly isShared?: boolean;
   now(): number;
   /**
    * When this run began, by the current wall clock. `undefined` once the device has had time to recover the records
@@ -44,7 +46,7 @@ export class Writer {
 
   /** Updates the highest stamp from a record of the collection, if this device wrote the record. */
   note(record: LiveRecord): void {
-    const id = record.owner === this.#host.device ? itemIdOf(record.id) : undefined;
+    const id = record.owner === this.#host.device && !this.#host.isShared ? itemIdOf(record.id) : undefined;
     if (id === undefined) return;
     const stamp = rankOf(record);
     const before = this.#stampById.get(id);
@@ -115,11 +117,9 @@ export class Writer {
   #checkLimits(id: string, body: JsonObject): void {
     const { maxBytes = DEFAULT_VALUE_BYTES, maxItems = DEFAULT_MAX_ITEMS } = this.#options;
     const bytes = HEAD_BYTES + new TextEncoder().encode(this.#kind + recordIdOf(id) + JSON.stringify(body)).length;
+    const advice = this.#host.isShared ? "Split the value" : "Raise the collection's maxBytes, or split the value";
     if (bytes > maxBytes + ENVELOPE_BYTES)
-      throw new HostError(
-        "record_too_large",
-        `the value is longer than ${maxBytes} bytes of JSON. Raise the collection's maxBytes, or split the value`,
-      );
+      throw new HostError("record_too_large", `the value is longer than ${maxBytes} bytes of JSON. ${advice}`);
     if (!this.#stampById.has(id) && this.#stampById.size >= maxItems)
       throw new HostError(
         "record_quota",

@@ -3,6 +3,8 @@ import type { ClusterNode, PeerId } from "@arctic/core";
 
 export const FLEET_FEATURE = "fleets";
 export const SHARED_FEATURE = "shared";
+/** The node drops expired deletions of shared values. Up to 0.7, a node keeps them all. */
+export const EXPIRY_FEATURE = "expiring-deletions";
 /** The node has a store. Up to 0.6, a node does not say so. */
 export const STORE_FEATURE = "store";
 

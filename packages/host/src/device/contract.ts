@@ -31,6 +31,8 @@ export interface HostWarning {
    * `other_cluster`: this node has founded a cluster, but a member of another cluster looks for its peer at
    * this address. `option_unknown`: an option has no effect. `secret_differs`: the seeds belong to another fleet.
    * `secret_missing`: the node has seeds, but no secret. `port_shared`: other workers listen on the same port.
+   * `not_delivered`: no member has confirmed the last writes before `close`, or a removal. `seed_silent`: a seed keeps
+   * `synced` from being true.
    * `removal_not_stored`: only memory holds a removal. `invite_too_long`: invites approach the size limit of a variable.
    */
   readonly code:
@@ -44,7 +46,9 @@ export interface HostWarning {
     | "port_shared"
     | "removal_not_stored"
     | "invite_too_long"
-    | "not_admitted";
+    | "not_admitted"
+    | "not_delivered"
+    | "seed_silent";
   /** What is wrong, and what to do. */
   readonly message: string;
 }
@@ -102,7 +106,8 @@ export interface HostMethods {
   backup(store: string | Backend): Promise<void>;
   /**
    * Saves everything and disconnects. It first waits until the connected nodes hold the earlier writes and removals:
-   * up to two minutes while they read a backlog, and otherwise up to two seconds.
+   * up to two minutes while they read a backlog, and otherwise up to two seconds. If no member confirms the
+   * writes of a node from `openNode`, it warns with `not_delivered`.
    */
   close(): Promise<void>;
   /** Direct access to core, for features that this API does not expose. See @arctic/core. */

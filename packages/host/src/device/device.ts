@@ -1,11 +1,12 @@
 import { type ClusterNode, type Crypto, isId, type Notice, type PeerId, type SignedRecord } from "@arctic/core";
 import type { SignatureChecks } from "@arctic/core/host";
+import { beginSyncCheck } from "@arctic/core/internal/fleet";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { errorFrom, HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
 import { type Invitation, invitationBy, removalBy } from "../membership/decisions.ts";
 import { type Invite, textOfInvite } from "../membership/invite.ts";
 import type { Signer } from "../membership/keys.ts";
-import { identityOf, type Profile } from "../membership/profile.ts";
+import { identityOf, type NewProfile, type Profile } from "../membership/profile.ts";
 import type { Backend, Entries } from "../store/backend.ts";
 import { writeBackup } from "../store/backup.ts";
 import type { EntryStore } from "../store/entry-store.ts";
@@ -13,7 +14,7 @@ import type { Tabs } from "../tabs/tabs.ts";
 import { checkAddress } from "../transport/address.ts";
 import { ChannelTransport, GIVEN } from "../transport/channel-transport.ts";
 import { CheckedTransport } from "../transport/checked-transport.ts";
-import { type Connection, pipeOf } from "../transport/pipe.ts";
+import { type Connection, isTimeout, pipeOf } from "../transport/pipe.ts";
 import type { HostMethods, HostOptions } from "./contract.ts";
 import { Engine, REMOVAL_DELIVERY_MS, type RecordRules } from "./engine.ts";
 import type { Platform } from "./platform.ts";
@@ -50,10 +51,17 @@ export interface Observer {
   onStop(): void;
 }
 
+/** `refused`: nothing accepts this cluster's connections there. `unusable`: the handshake fails, as it does with this device itself. */
+export type DialOutcome = PeerId | "refused" | "unusable" | "silent";
+
+/** The failures after which a member may still run at the address. */
+const UNANSWERED = ["peer_unreachable", "link_closed", "handshake_expired"];
+
 /** A running member of a cluster. It does not interpret its records: `openNode` and `openTeam` do that. */
 export class Device {
   readonly id: PeerId;
-  readonly profile: Profile;
+  /** Replaced if the device moves into another cluster. */
+  profile: Profile;
   readonly engine: Engine;
   readonly writes: Writes;
   readonly transport: ChannelTransport;
@@ -67,8 +75,12 @@ export class Device {
   onRefusal = (refusal: JoinFailure): void => {
     this.refusal = refusal;
   };
-  /** Called when a dial to an address has failed, or has met a peer. */
-  onDialled: ((address: string, hasMet: boolean) => void) | undefined;
+  /** Called when a dial to an address has met a peer, or has failed. */
+  onDialled: ((address: string, outcome: DialOutcome) => void) | undefined;
+  /** Begins the check behind `synced`, and returns whether it has passed. A library may demand more. */
+  beginSync = (): (() => boolean) => beginSyncCheck(this.node).hasPassed;
+  /** Hands over the last writes of a device that stops. A library may do more. */
+  deliver = (): Promise<void> => this.engine.handOver();
   readonly #parts: DeviceParts;
   #observer: Observer | undefined;
   #firstLinkedAt: number | undefined;
@@ -92,9 +104,9 @@ export class Device {
       clock,
       connect: (address, peer) =>
         platform
-          .connect(address, profile.cluster, !(peer && this.node.peers.isMember(peer)))
+          .connect(address, this.profile.cluster, !(peer && this.node.peers.isMember(peer)))
           .catch((error: unknown) => {
-            this.onDialled?.(address, false);
+            this.onDialled?.(address, isTimeout(error) ? "silent" : "refused");
             throw error;
           }),
     });
@@ -102,7 +114,7 @@ export class Device {
     const engine = new Engine({
       crypto,
       terms,
-      profile,
+      profile: () => this.profile,
       identity,
       rules,
       store,
@@ -184,7 +196,7 @@ export class Device {
       },
       linked: () => this.linked(),
       digest: () => Object.values(this.node.registry.hashes).join(),
-      synced: (withinMs) => synced(this.engine, withinMs),
+      synced: (withinMs) => synced(this.engine, withinMs, this.beginSync),
       handOver: () => this.engine.handOver(),
     });
     if (options.connection !== undefined) this.#connect(options.connection);
@@ -206,20 +218,32 @@ export class Device {
     }
   }
 
+  /**
+   * Continues in another cluster, with the same id.
+   * @param values further entries of the store
+   */
+  moveTo({ profile, license, records }: NewProfile, values: Readonly<Record<string, object>>): void {
+    this.#parts.store.replace({ ...values, profile, license }, records);
+    this.profile = profile;
+    this.engine.restart();
+    this.#reset();
+  }
+
   /** Saves everything and disconnects. */
   async stop(): Promise<void> {
     for (const stop of this.#stops) stop();
     this.#observer?.onStop();
     this.writes.send();
-    await this.engine.stop();
+    await this.engine.stop(this.deliver);
     this.warnings.stop();
   }
 
   #onNotice(notice: Notice): void {
     this.warnings.onNotice(notice);
     if (notice.type === "not_admitted") this.onRefusal(notice.refusal === "removed" ? "withdrawn" : notice.refusal);
-    if (notice.type === "joined" || notice.type === "join_failed")
-      this.onDialled?.(notice.address, notice.type === "joined");
+    if (notice.type === "joined") this.onDialled?.(notice.address, notice.peer);
+    if (notice.type === "join_failed" && !UNANSWERED.includes(notice.rejection.code))
+      this.onDialled?.(notice.address, "unusable");
     if (notice.type === "peer_linked") this.#firstLinkedAt ??= clock.elapsedMs();
     if (notice.type === "peer_linked" || notice.type === "peer_unlinked") this.#parts.tabs?.report();
     if (notice.type === "applied") {
@@ -273,7 +297,7 @@ export class Device {
 
   async #synced(withinMs: number): Promise<boolean> {
     const { tabs } = this.#parts;
-    if (tabs === undefined) return synced(this.engine, withinMs);
+    if (tabs === undefined) return synced(this.engine, withinMs, this.beginSync);
     const until = clock.elapsedMs() + withinMs;
     // Each attempt is short, because the leader may change in the meantime.
     for (let leftMs = withinMs; leftMs > 0; leftMs = until - clock.elapsedMs()) {
@@ -293,8 +317,15 @@ export class Device {
   }
 
   signer(): Signer {
-    const { crypto, profile, terms, rules } = this.#parts;
-    return { crypto, profile, terms, node: this.node, now: clock.now(), areAdminsEqual: rules.areAdminsEqual };
+    const { crypto, terms, rules } = this.#parts;
+    return {
+      crypto,
+      profile: this.profile,
+      terms,
+      node: this.node,
+      now: clock.now(),
+      areAdminsEqual: rules.areAdminsEqual,
+    };
   }
 
   /** Applies an invitation's decisions, and returns the contents of its invite. Throws HostError. */

@@ -14,7 +14,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { createRecordsNode, Driver, isRestriction, StoreError, type Transport } from "@arctic/core/host";
-import { beginSyncCheck, hasBacklog } from "@arctic/core/internal/fleet";
+import { beginSyncCheck, hasBacklog, type SyncCheck, type SyncStatus } from "@arctic/core/internal/fleet";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { errorFrom, HostError, removedError, type Terms, unsavedError } from "../base/host-error.ts";
 import type { Profile } from "../membership/profile.ts";
@@ -33,7 +33,7 @@ export interface RecordRules extends Pick<NodeOptions, "kinds" | "unknownKinds" 
 export interface EngineOptions {
   readonly crypto: Crypto;
   readonly terms: Terms;
-  readonly profile: Profile;
+  readonly profile: () => Profile;
   readonly identity: Identity;
   readonly rules: RecordRules;
   readonly store: EntryStore;
@@ -58,20 +58,27 @@ const LONGEST_HAND_OVER_MS = 120_000;
 /** Runs a core node on a store and a transport. */
 export class Engine {
   readonly #options: EngineOptions;
-  readonly #driver: Driver;
+  #driver: Driver;
   /** The addresses that the application has given, and at which no member has answered yet. */
   readonly #addressesToTry = new Set<string>();
   #isMergingSaved = false;
   #isClosed = false;
   /** Until then, the connected members may lack the latest removal or write. Monotonic. */
   #spreadsUntil = 0;
+  /** Began with the application's latest write or decision. */
+  #sinceWrite: SyncCheck | undefined;
   #cancelRetry: (() => void) | undefined;
 
   constructor(options: EngineOptions) {
     this.#options = options;
-    const { crypto, profile, identity, rules, store, transport, onNotice, onStorage } = options;
+    this.#driver = this.#newDriver();
+  }
+
+  #newDriver(): Driver {
+    const { crypto, identity, rules, store, transport, onNotice, onStorage } = this.#options;
+    const profile = this.#options.profile();
     const license = store.get("license") as License;
-    this.#driver = new Driver({
+    return new Driver({
       self: identity.peerId,
       store,
       transport,
@@ -117,6 +124,21 @@ export class Engine {
     return this.#driver.storageError !== undefined;
   }
 
+  /** True if no member is known to hold the application's latest write. */
+  get hasUnconfirmedWrites(): boolean {
+    return this.#sinceWrite?.isReceived() === false;
+  }
+
+  /** Replaces the node with a node from the store, whose contents have been replaced. */
+  restart(): void {
+    const { peerId } = this.#options.identity;
+    const { name, addresses } = (this.node.registry.get("peer", peerId, peerId) as LiveRecord).body as PeerBody;
+    this.#driver.stop();
+    this.#driver = this.#newDriver();
+    this.#sinceWrite &&= beginSyncCheck(this.node);
+    this.start(name, addresses);
+  }
+
   /** @param name `undefined` keeps the stored name */
   start(name: string | undefined, addresses: readonly string[]): void {
     this.#driver.start();
@@ -132,6 +154,7 @@ export class Engine {
       const { rejection, record } = this.#driver.feed(input);
       if (rejection?.code === "peer_revoked") throw removedError(this.#options.terms, this.node.cluster.ending?.reason);
       if (rejection !== undefined) throw errorFrom(rejection);
+      if (isApplicationsWrite(input)) this.#sinceWrite = beginSyncCheck(this.node);
       return record;
     } catch (error) {
       throw error instanceof StoreError ? unsavedError(this.#options.store.name, error) : error;
@@ -185,27 +208,39 @@ export class Engine {
   }
 
   /**
-   * After a recent removal or write, waits until the connected members hold it, or no longer read.
-   * Sending it is not
+   * After a recent removal or write, waits until the connected members hold it, or no longer read. Sending it is not
    * enough: a member refuses it until it knows the signer's key, and a new link does not carry earlier records at once.
    * If this node ended before anti-entropy had repaired that, the removed node or record could stay for good.
    */
   async handOver(): Promise<void> {
+    if (clock.elapsedMs() < this.#spreadsUntil || hasBacklog(this.node)) await this.confirm();
+  }
+
+  /** Waits as `handOver` does, but always. Resolves to the statuses of the members that hold all writes so far. */
+  async confirm(): Promise<readonly SyncStatus[]> {
     const startedAt = clock.elapsedMs();
-    if (startedAt >= this.#spreadsUntil && !hasBacklog(this.node)) return;
-    const hasPassed = beginSyncCheck(this.node);
-    for (let until = startedAt + REMOVAL_DELIVERY_MS; clock.elapsedMs() < until && isGreeted(this) && !hasPassed(); ) {
+    let covered = this.#sinceWrite;
+    let check = beginSyncCheck(this.node);
+    for (let until = startedAt + REMOVAL_DELIVERY_MS; clock.elapsedMs() < until && isGreeted(this); ) {
+      if (check.hasPassed()) {
+        if (covered === this.#sinceWrite) break;
+        covered = this.#sinceWrite;
+        check = beginSyncCheck(this.node);
+        continue;
+      }
       this.#driver.feed({ type: "wake" });
       await sleep(POLL_MS);
       if (hasBacklog(this.node))
         until = Math.min(clock.elapsedMs() + REMOVAL_DELIVERY_MS, startedAt + LONGEST_HAND_OVER_MS);
     }
+    return (covered === this.#sinceWrite ? check : this.#sinceWrite)?.statuses() ?? [];
   }
 
-  async stop(): Promise<void> {
+  /** @param deliver runs once the node refuses further writes */
+  async stop(deliver: () => Promise<void>): Promise<void> {
     this.#isClosed = true;
     this.#cancelRetry?.();
-    await this.handOver();
+    await deliver();
     const { store } = this.#options;
     // Try once more to save the removals that could not be saved.
     if (this.#driver.storageError !== undefined)
@@ -264,6 +299,13 @@ export class Engine {
     };
     this.feed({ type: "write", kind: "peer", id: identity.peerId, body });
   }
+}
+
+function isApplicationsWrite(input: Input): boolean {
+  if (input.type === "write") return input.kind !== "peer";
+  // An invite carries its own decisions.
+  if (input.type === "decide") return input.records.every(isRestriction);
+  return input.type === "delete" || input.type === "merge";
 }
 
 /** True once a member has accepted this device, as shown by its hashes: members send hashes only to other members. */

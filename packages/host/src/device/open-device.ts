@@ -31,6 +31,9 @@ export interface Library {
   joiningFor?(store: EntryStore): Promise<Joining | undefined>;
   /** Returns the function that creates core's node. Default: `createRecordsNode`. */
   nodeFactory?(profile: Profile, store: EntryStore): Promise<RecordRules["createNode"]>;
+  /** What the listener tells newcomers. */
+  readonly sealedInvites?: readonly string[];
+  onSealedInvites?(sealed: readonly string[]): void;
   /** Called for each device that starts, before it is admitted. */
   onStart?(device: Device): void;
 }
@@ -40,8 +43,6 @@ export interface Joining {
   readonly invite: Invite;
   /** True if the device is a member even while no other member runs. */
   readonly mayBeFirst: boolean;
-  /** What the listener tells newcomers. */
-  readonly sealedInvites: readonly string[];
   newProfile(crypto: Crypto, now: Millis, invite: Invite): NewProfile;
   awaitAdmission(device: Device, crypto: Crypto): Promise<JoinFailure | undefined>;
 }
@@ -242,9 +243,16 @@ class Opening<Listen> {
   async #listen({ cluster }: Profile): Promise<void> {
     const { listen } = this.#options;
     if (listen === undefined) return;
+    const library = this.#library;
+    const presentCluster = () => this.#device?.profile.cluster ?? cluster;
     this.#listener ??= await this.#platform.listen?.(listen, {
-      cluster,
-      sealedInvites: this.#joining?.sealedInvites,
+      get cluster() {
+        return presentCluster();
+      },
+      get sealedInvites() {
+        return library.sealedInvites;
+      },
+      onSealedInvites: (sealed) => library.onSealedInvites?.(sealed),
       onSharedPort: (message) =>
         warnerOf(this.#library.terms, this.#options.onWarning)({ code: "port_shared", message }),
       sharedStore: this.#tabs && this.#store.name,

@@ -13,8 +13,8 @@ export interface Platform<Listen = never> {
   openTabs?(name: string): Promise<Tabs>;
   /** @param isSearch true unless the caller expects a certain member at the address */
   connect(address: string, cluster: string, isSearch?: boolean): Promise<Pipe>;
-  /** Asks a listener about a cluster, without joining it. Rejects if no listener answers. */
-  ask?(address: string, cluster: string): Promise<SeedAnswer>;
+  /** Asks a listener about a cluster, without joining it, and shows it sealed invites. Rejects if no listener answers. */
+  ask?(address: string, cluster: string, sealed: readonly string[]): Promise<SeedAnswer>;
   /** Returns all IP addresses of a name. Absent if the runtime cannot look them up. */
   lookUp?(name: string): Promise<readonly string[]>;
   /** Accepts connections. Absent if the runtime cannot. */

@@ -1,5 +1,4 @@
 /** Waits until a device and the members that it is connected to have exchanged their records. */
-import { beginSyncCheck } from "@arctic/core/internal/fleet";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import type { Engine } from "./engine.ts";
 
@@ -10,11 +9,12 @@ const REPEAT_MS = 1_000;
 /**
  * Resolves to true once this node and each connected member hold what the other side held at the call, or to false
  * after `withinMs`. Rejects with HostError if the node has stopped, or was removed.
+ * @param begin begins a check on the engine's present node, and returns whether it has passed
  */
-export async function synced(engine: Engine, withinMs: number): Promise<boolean> {
+export async function synced(engine: Engine, withinMs: number, begin: () => () => boolean): Promise<boolean> {
   const until = clock.elapsedMs() + withinMs;
   let { node } = engine;
-  let hasPassed = beginSyncCheck(node);
+  let hasPassed = begin();
   for (let repeatAt = 0; !hasPassed(); ) {
     const now = clock.elapsedMs();
     if (!(now < until)) return false;
@@ -23,9 +23,9 @@ export async function synced(engine: Engine, withinMs: number): Promise<boolean>
     await sleep(POLL_MS);
     engine.checkRunning();
     if (engine.node === node) continue;
-    // The store has failed, and the new node lacks the records that were not saved.
+    // The store has failed, or the node has moved. The new node has other records.
     node = engine.node;
-    hasPassed = beginSyncCheck(node);
+    hasPassed = begin();
   }
   // The application sees received records once they are on disk. The driver may wait for one more write than this call.
   await engine.saved();

@@ -41,8 +41,8 @@ export interface FleetMethods {
    */
   invite(options?: SharedInviteOptions): string;
   /**
-   * Removes this node and its records from the cluster, and closes it. Resolves to false if no member was connected:
-   * the others then treat the node as dead.
+   * Removes this node and its records from the cluster, and closes it. Resolves to true if a member that is not
+   * leaving has confirmed all its writes. Otherwise they may be lost, and the others may treat the node as dead.
    * @example
    * ```ts
    * process.once("SIGTERM", () => node.leave());

@@ -3,11 +3,11 @@
 import type { ClusterNode, NodeOptions } from "@arctic/core";
 import { operatorKeyFrom } from "@arctic/core";
 import { BUCKETS, createFleetNode, createFleetRegistry } from "@arctic/core/internal/fleet";
-import { clock, POLL_MS, sleep } from "../base/clock.ts";
+import { clock, POLL_MS, sleep, within } from "../base/clock.ts";
 import type { Terms } from "../base/host-error.ts";
 import { HostError, type JoinFailure } from "../base/host-error.ts";
 import { inSlices } from "../base/slices.ts";
-import { FLEET_FEATURE, SHARED_FEATURE, STORE_FEATURE } from "../compat/fleets.ts";
+import { EXPIRY_FEATURE, FLEET_FEATURE, SHARED_FEATURE, STORE_FEATURE } from "../compat/fleets.ts";
 import { awaitAdmission } from "../device/admission.ts";
 import type { HostOptions, HostWarning } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
@@ -21,9 +21,11 @@ import type { Invite } from "../membership/invite.ts";
 import type { Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import type { SeedAnswer } from "../transport/question.ts";
+import { CatchUp } from "./catch-up.ts";
 import type { FleetOptions } from "./contract.ts";
-import { invitesOf, isOfFirstSecret, openInvites, STORED_INVITES, sealInvite } from "./rotation.ts";
-import { holdsSecret, isFoundedBySecret, isSecret, SECRET_RULE } from "./secret.ts";
+import { movedProfile } from "./move.ts";
+import { betterInvites, invitesOf, isOfFirstSecret, openInvites, STORED_INVITES, sealInvite } from "./rotation.ts";
+import { holdsSecret, inviteOfSecret, isFoundedBySecret, isSecret, SECRET_RULE } from "./secret.ts";
 import { SeedSearch, seedsFrom } from "./seeds.ts";
 import { sharedInviteFrom, sharedProfile } from "./shared-invites.ts";
 
@@ -38,32 +40,77 @@ export class FleetLibrary implements Library {
   readonly terms: Terms;
   readonly rules: RecordRules;
   readonly search: SeedSearch;
+  readonly catchUp: CatchUp;
   /** The invites of this node's secrets, the newest first. */
   invites: readonly Invite[] = [];
+  sealedInvites: readonly string[] = [];
+  /** Called when a move has replaced the invites. */
+  onInvites: (() => void) | undefined;
   readonly #crypto: Platform["crypto"];
+  readonly #ask: Platform["ask"];
   readonly #options: Options;
-  readonly #hasSeeds: boolean;
   readonly #afterMs: number | undefined;
   readonly #warn: (warning: HostWarning) => void;
+  #secrets: readonly string[] = [];
+  #device: Device | undefined;
 
   /** Throws HostError if an option is wrong. */
   constructor(platform: FleetPlatform, { terms, rules }: Library, options: Options) {
     const { ephemeral, store, equalAdmins = true } = options;
     const seeds = seedsFrom(options.seeds);
     if (typeof equalAdmins !== "boolean") throw new HostError("option_invalid", "equalAdmins: pass true or false");
-    const features = [FLEET_FEATURE, SHARED_FEATURE, ...(store === undefined ? [] : [STORE_FEATURE])];
+    const features = [FLEET_FEATURE, SHARED_FEATURE, EXPIRY_FEATURE, ...(store === undefined ? [] : [STORE_FEATURE])];
     this.terms = terms;
     this.rules = { ...rules, features, areAdminsEqual: equalAdmins };
     this.search = new SeedSearch(seeds, platform);
+    this.catchUp = new CatchUp(this.search);
     this.#crypto = platform.crypto;
+    this.#ask = platform.ask;
     this.#options = options;
-    this.#hasSeeds = seeds.length > 0;
     this.#afterMs = forgottenAfterMs(ephemeral ?? store === undefined);
     this.#warn = warnerOf(terms, options.onWarning);
   }
 
   onStart(device: Device): void {
-    this.search.start(device);
+    const ask = this.#secrets.length > 0 ? this.#ask : undefined;
+    this.#device = device;
+    device.onStop(() => {
+      this.#device = undefined;
+    });
+    this.catchUp.start(device);
+    this.search.start(device, ask && ((address) => this.#inquire(device, ask, address)));
+  }
+
+  /** Moves this node if the invites lead into a better cluster with its secret. */
+  onSealedInvites(sealed: readonly string[]): void {
+    const device = this.#device;
+    const [own] = this.invites;
+    if (device === undefined || own === undefined || !holdsSecret(device.profile)) return;
+    const invites = betterInvites(this.#crypto, this.#secrets, own, openInvites(this.#crypto, this.#secrets, sealed));
+    if (invites === undefined || device.node.cluster.standing !== "member" || device.engine.isStoreFailing) return;
+    this.#use(invites);
+    this.catchUp.reset();
+    device.moveTo(movedProfile(device, invites[0] as Invite), { [STORED_INVITES]: invites });
+    this.search.dialAgain(device);
+    this.onInvites?.();
+  }
+
+  /** Asks a seed that has refused this cluster whether it has this node's secret. */
+  async #inquire(device: Device, ask: NonNullable<Platform["ask"]>, address: string): Promise<boolean> {
+    const { is_member, sealed } = await ask(address, device.profile.cluster, this.sealedInvites);
+    const isOfFleet = is_member || openInvites(this.#crypto, this.#secrets, sealed).length > 0;
+    if (isOfFleet) this.onSealedInvites(sealed);
+    else if (!isGreeted(device))
+      device.warnings.warn(
+        "secret_differs",
+        `the node at ${address} has another secret, so this node starts a separate fleet. To change a fleet's secret, first deploy secret: [new, old]`,
+      );
+    return isOfFleet;
+  }
+
+  #use(invites: readonly Invite[]): void {
+    this.invites = invites;
+    this.sealedInvites = invites.map((invite) => sealInvite(this.#crypto, invite));
   }
 
   async nodeFactory(profile: Profile, store: EntryStore): Promise<(options: NodeOptions) => ClusterNode> {
@@ -74,18 +121,23 @@ export class FleetLibrary implements Library {
     await inSlices(new Array(BUCKETS).keys(), (bucket) => registry.digest("others").hashOf(bucket));
     // After a failure of the store, the next node loads the records by itself.
     const loaded = [registry];
-    return (options) => createFleetNode({ ...options, confirmsWith, registry: loaded.pop() });
+    const syncStatus = () => this.catchUp.status;
+    return (options) => createFleetNode({ ...options, confirmsWith, syncStatus, registry: loaded.pop() });
   }
 
   async joiningFor(store: EntryStore): Promise<Joining | undefined> {
     const { invite: text, ephemeral, connection } = this.#options;
     const secrets = this.#secretsFor(store);
-    if (secrets.length > 0) this.invites = await this.#findInvites(secrets, store);
+    const startedAt = clock.elapsedMs();
+    this.#secrets = secrets;
+    const isAnswered = secrets.length > 0 && (await this.#findInvites(store));
+    // Seeds that have not answered the question have used up their time.
+    const waitMs = FIRST_ANSWER_MS - (isAnswered ? 0 : clock.elapsedMs() - startedAt);
     const mayBeFirst = secrets.length > 0;
     const invite = this.invites[0] ?? sharedInviteFrom(text ?? "");
     if (invite === undefined && ephemeral)
       throw new HostError("option_invalid", "ephemeral: the node needs a secret, or an invite with uses");
-    if (!mayBeFirst && text === undefined && this.#hasSeeds && storedProfile(store) === undefined)
+    if (!mayBeFirst && text === undefined && this.search.hasSeeds && storedProfile(store) === undefined)
       this.#warn({
         code: "secret_missing",
         message:
@@ -95,11 +147,10 @@ export class FleetLibrary implements Library {
     return {
       invite,
       mayBeFirst,
-      sealedInvites: this.invites.filter((one) => !isOfFirstSecret(one)).map((one) => sealInvite(this.#crypto, one)),
       newProfile: (crypto, now) => sharedProfile(crypto, now, invite, this.#afterMs),
       awaitAdmission: async (device, crypto) => {
         if (!mayBeFirst) return awaitAdmission(device, crypto);
-        return this.#hasSeeds || connection !== undefined ? awaitOthers(device, crypto) : undefined;
+        return this.search.hasSeeds || connection !== undefined ? awaitOthers(device, crypto, waitMs) : undefined;
       },
     };
   }
@@ -123,26 +174,34 @@ export class FleetLibrary implements Library {
     return [];
   }
 
-  async #findInvites(secrets: readonly string[], store: EntryStore): Promise<Invite[]> {
+  /** Chooses the cluster: that of the store, or of a seed, or of the secrets alone. Resolves to whether a seed has answered. */
+  async #findInvites(store: EntryStore): Promise<boolean> {
     const crypto = this.#crypto;
+    const secrets = this.#secrets;
     const stored = storedProfile(store);
-    let invites = invitesOf(crypto, secrets, (store.get(STORED_INVITES) ?? []) as Invite[]);
+    const founding = stored ? secrets.map((secret) => inviteOfSecret(crypto, secret)) : [];
+    const known = [...((store.get(STORED_INVITES) ?? []) as Invite[]), ...founding];
+    let invites = invitesOf(
+      crypto,
+      secrets,
+      known.filter(({ cluster }) => cluster === stored?.cluster),
+    );
     const cluster = invites[0]?.cluster ?? "";
+    let answer: SeedAnswer | undefined;
     if (stored?.cluster !== cluster) {
       const opened = ({ sealed }: SeedAnswer) => openInvites(crypto, secrets, sealed);
-      const found = await this.search.ask(cluster, (answer) => answer.is_member || opened(answer).length > 0);
-      if (!Array.isArray(found)) invites = invitesOf(crypto, secrets, opened(found));
-      else if (found.length > 0)
-        this.#warn({
-          code: "secret_differs",
-          message: `the node at ${found[0]} has another secret, so this node starts a separate fleet. To change a fleet's secret, first deploy secret: [new, old]`,
-        });
+      const asked = this.search.ask(cluster, (one) => one.is_member || opened(one).length > 0);
+      // A new node can move later. A store of another cluster cannot open without an answer.
+      answer = await (stored === undefined ? within(FIRST_ANSWER_MS, asked) : asked);
+      if (answer !== undefined) invites = invitesOf(crypto, secrets, opened(answer));
     }
+    this.#use(invites);
     const newest = invites[0] as Invite;
-    if (isOfFirstSecret(newest) || (stored ?? newest).cluster !== newest.cluster) return invites;
-    store.set(STORED_INVITES, invites);
-    if (stored !== undefined && holdsSecret(stored)) await changeKey(store, stored, newest);
-    return invites;
+    if (!isOfFirstSecret(newest) && (stored ?? newest).cluster === newest.cluster) {
+      store.set(STORED_INVITES, invites);
+      if (stored !== undefined && holdsSecret(stored)) await changeKey(store, stored, newest);
+    }
+    return answer !== undefined;
   }
 }
 
@@ -154,8 +213,12 @@ function forgottenAfterMs(option: NonNullable<FleetOptions["ephemeral"]>): numbe
 }
 
 /** Waits for the members that answer at once. Resolves to a failure only if one of them gives a reason. */
-async function awaitOthers(device: Device, crypto: Platform["crypto"]): Promise<JoinFailure | undefined> {
-  const until = clock.elapsedMs() + FIRST_ANSWER_MS;
+async function awaitOthers(
+  device: Device,
+  crypto: Platform["crypto"],
+  waitMs: number,
+): Promise<JoinFailure | undefined> {
+  const until = clock.elapsedMs() + waitMs;
   while (device.firstLinkedAt === undefined && clock.elapsedMs() < until) await sleep(POLL_MS);
   if (device.firstLinkedAt === undefined || isGreeted(device)) return undefined;
   const failure = await awaitAdmission(device, crypto);

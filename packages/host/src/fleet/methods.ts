@@ -1,5 +1,4 @@
 import { founderOf } from "@arctic/core";
-import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { HostError } from "../base/host-error.ts";
 import { FLEET_FEATURE, membersWithout } from "../compat/fleets.ts";
 import { joinError } from "../device/admission.ts";
@@ -10,10 +9,10 @@ import { SYNCED_WITHIN_MS } from "../device/synced.ts";
 import { endKey, invitationBy } from "../membership/decisions.ts";
 import { textOfInvite } from "../membership/invite.ts";
 import { deciderOf, isValid, sharedKeysOf } from "../membership/keys.ts";
+import { hasOtherMembers } from "./catch-up.ts";
 import type { FleetMethods, SharedInviteOptions } from "./contract.ts";
+import type { FleetLibrary } from "./library.ts";
 import { remove } from "./removal.ts";
-import { holdsSecret } from "./secret.ts";
-import type { SeedSearch } from "./seeds.ts";
 import { termsFrom, textOfSharedInvite } from "./shared-invites.ts";
 
 /** An environment variable has at most 32,767 characters on Windows, and 131,071 on Linux. */
@@ -22,14 +21,30 @@ const LONG_INVITE = 24_000;
 /** Returns the methods that a fleet adds to a device's methods, or replaces. */
 export function fleetMethods(
   device: Device,
-  search: SeedSearch,
+  { search, catchUp }: Pick<FleetLibrary, "search" | "catchUp">,
 ): FleetMethods & Pick<HostMethods, "remove" | "synced" | "close"> {
   let leaving: Promise<boolean> | undefined;
+  device.deliver = async () => {
+    if (leaving !== undefined) return device.engine.handOver();
+    if (!device.hasStore) catchUp.noteLeaving();
+    await device.engine.confirm();
+    if (device.engine.hasUnconfirmedWrites && (search.hasSeeds || hasOtherMembers(device))) warnOfUndelivered(device);
+  };
   return {
     invite: (options = {}) => invite(device, options),
     remove: (id, reason = "") => remove(device, id, reason),
-    synced: (withinMs = SYNCED_WITHIN_MS) => syncedOrAlone(device, search, withinMs),
+    async synced(withinMs = SYNCED_WITHIN_MS) {
+      const isSynced = await device.methods.synced(withinMs);
+      const [silent] = isSynced ? [] : search.silent;
+      if (silent !== undefined && !catchUp.hasSource)
+        device.warnings.warn(
+          "seed_silent",
+          `the seed ${silent} neither answers nor refuses, so a member with newer data may run there: start that host, or remove it from seeds`,
+        );
+      return isSynced;
+    },
     leave: () => {
+      catchUp.noteLeaving();
       leaving ??= leave(device);
       return leaving;
     },
@@ -47,24 +62,12 @@ export function warnOfRefusals(device: Device): void {
   };
 }
 
-function isLinkedToMember(device: Device): boolean {
-  return device.linked().some((peer) => device.node.peers.isMember(peer as Device["id"]));
-}
-
-function hasOtherMembers({ node }: Device): boolean {
-  return node.peers.list().some(({ standing }) => standing === "member");
-}
-
-/** A holder of the secret is complete by itself, if it knows no other member and no seed can still answer. */
-async function syncedOrAlone(device: Device, search: SeedSearch, withinMs: number): Promise<boolean> {
-  const until = clock.elapsedMs() + withinMs;
-  while (holdsSecret(device.profile) && !hasOtherMembers(device)) {
-    device.engine.checkRunning();
-    if (search.isOver && device.linked().length === 0) return true;
-    if (clock.elapsedMs() >= until) return false;
-    await sleep(POLL_MS);
-  }
-  return device.methods.synced(until - clock.elapsedMs());
+function warnOfUndelivered(device: Device): void {
+  const outcome = device.hasStore ? "They stay in its store until it runs again" : "They may be lost";
+  device.warnings.warn(
+    "not_delivered",
+    `this node has closed, but no other member has confirmed its last writes. ${outcome}: to be sure, await synced() first`,
+  );
 }
 
 function invite(device: Device, options: SharedInviteOptions): string {
@@ -89,14 +92,13 @@ function invite(device: Device, options: SharedInviteOptions): string {
 async function leave(device: Device): Promise<boolean> {
   const { engine } = device;
   try {
-    await engine.handOver();
-    if (device.node.cluster.standing !== "member") return true;
-    const isHeard = isLinkedToMember(device);
+    const holders = await engine.confirm();
+    if (device.node.cluster.standing !== "member") return !engine.hasUnconfirmedWrites;
     endOwnKeys(device);
     engine.feed({ type: "leave" });
     await engine.saved();
     await device.delivered();
-    return isHeard;
+    return holders.some(({ is_leaving }) => !is_leaving);
   } finally {
     await device.methods.close();
   }

@@ -3,6 +3,7 @@
 import { founderOf, isId } from "@arctic/core";
 import { membersWithout, STORE_FEATURE } from "../compat/fleets.ts";
 import type { Device } from "../device/device.ts";
+import { isGreeted } from "../device/engine.ts";
 import { removalBy } from "../membership/decisions.ts";
 import type { Invite } from "../membership/invite.ts";
 import { inviteFrom } from "../membership/invite.ts";
@@ -26,6 +27,11 @@ export async function remove(device: Device, id: string, reason: string): Promis
     delivered ??= engine.saved().then(() => device.delivered());
   }
   await delivered;
+  if (delivered !== undefined && isGreeted(device) && engine.hasUnconfirmedWrites)
+    device.warnings.warn(
+      "not_delivered",
+      "no connected member has confirmed this removal yet: await synced() before this node ends",
+    );
   if (node.cluster.clients.get(founderOf(profile.cluster))?.invite !== undefined) warnUnlessStored(device);
 }
 

@@ -34,6 +34,23 @@ export function invitesOf(crypto: Crypto, secrets: readonly string[], known: rea
   return invites.filter(({ cluster }) => cluster === invites[0]?.cluster);
 }
 
+/**
+ * Returns the invites into the cluster of `found`, if that cluster outranks the cluster of `own`. The cluster with the
+ * older first secret wins, because it may have invited nodes, which cannot move.
+ */
+export function betterInvites(
+  crypto: Crypto,
+  secrets: readonly string[],
+  own: Invite,
+  found: readonly Invite[],
+): Invite[] | undefined {
+  const invites = invitesOf(crypto, secrets, found);
+  const [newest] = invites;
+  if (newest === undefined || !found.some(({ cluster }) => cluster === newest.cluster)) return undefined;
+  const order = newest.records.length - own.records.length || (newest.cluster < own.cluster ? 1 : -1);
+  return newest.cluster !== own.cluster && order > 0 ? invites : undefined;
+}
+
 export const isOfFirstSecret = ({ client, cluster }: Invite): boolean => client === founderOf(cluster);
 
 function cipherOf(crypto: Crypto, secret: string): ChaCha20Poly1305 {
@@ -61,11 +78,7 @@ export function openInvites(crypto: Crypto, secrets: readonly string[], sealed: 
 }
 
 /** Ends the keys of the earlier secrets that this node no longer lists. It must first know what those keys have signed. */
-export async function withdrawEarlierSecrets(
-  device: Device,
-  invites: readonly Invite[],
-  synced: () => Promise<boolean>,
-): Promise<void> {
+export async function withdrawEarlierSecrets(device: Device, invites: readonly Invite[]): Promise<void> {
   const oldest = invites.at(-1);
   if (oldest === undefined || isOfFirstSecret(oldest)) return;
   const signers = new Set(oldest.records.map(({ key }) => key));
@@ -74,7 +87,7 @@ export async function withdrawEarlierSecrets(
       .flatMap(({ keys }) => keys)
       .filter((key) => signers.has(key.publicKey) && isValid(key));
   while (keysLeft().length > 0) {
-    if (!(await synced())) continue;
+    if (!(await device.methods.synced())) continue;
     const keys = keysLeft();
     const by = deciderOf(
       afterAllAdmissions(device.signer()),

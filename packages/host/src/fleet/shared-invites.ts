@@ -4,6 +4,7 @@ import {
   type Crypto,
   createIdentity,
   founderOf,
+  type Identity,
   type InviteTerms,
   isJsonObject,
   type Millis,
@@ -56,9 +57,9 @@ export function sharedProfile(
   now: Millis,
   invite: Invite,
   forgottenAfterMs: number | undefined,
+  identity: Identity = createIdentity(crypto, now),
 ): NewProfile {
   const { client: clientId, secret, cluster, root, license } = invite;
-  const identity = createIdentity(crypto, now);
   const operator = operatorKeyFrom(crypto, secret, { clientId });
   const admission = admitPeer({ ...newcomersDecider(crypto, now, invite), operator }, identity);
   // A node may die just before a renewal is due.

@@ -1,5 +1,6 @@
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import type { Collection } from "../collections/collection.ts";
+import type { Item } from "../collections/item-copy.ts";
 import type { HostMethods, HostOptions } from "../device/contract.ts";
 import type { FleetMethods, FleetOptions } from "../fleet/contract.ts";
 import type { Kind } from "./kind.ts";
@@ -90,6 +91,30 @@ export interface Records<Input, Output> {
   readonly onChange: (listener: (change: Change<Output>) => void) => () => void;
 }
 
+/** A change of one shared value. It is frozen. `previous` is `undefined` for a new value. */
+export type SharedChange<Value> =
+  | { readonly type: "put"; readonly id: string; readonly value: Value; readonly previous: Value | undefined }
+  | { readonly type: "delete"; readonly id: string; readonly previous: Value };
+
+/**
+ * Values that belong to the cluster. The methods work as those of `Records` do, but an id has one value for all nodes, and
+ * the latest write wins. `delete` is a write, even if this node has not seen the value.
+ */
+export interface SharedValues<Input, Output>
+  extends Omit<Collection<Input, Output>, "subscribe">,
+    Pick<Records<Input, Output>, "batch"> {
+  /**
+   * Calls the listener with the list, immediately and after each change. Returns a function that unsubscribes.
+   * @example
+   * ```ts
+   * node.flags.subscribe((flags) => console.table(flags));
+   * ```
+   */
+  readonly subscribe: (listener: (items: readonly Item<Output>[]) => void) => () => void;
+  /** Calls the listener for each later change of a value. Returns a function that unsubscribes. */
+  readonly onChange: (listener: (change: SharedChange<Output>) => void) => () => void;
+}
+
 /** A node of the cluster. It is frozen. */
 export interface Peer {
   readonly id: string;
@@ -118,7 +143,7 @@ export interface NodeMethods extends HostMethods {
 
 /** A running node, with a property for each of its kinds. */
 export type HostNode<K extends Kinds, S extends SharedSchemas = NoSchemas> = Omit<FleetMethods, keyof K> & {
-  readonly [Name in keyof S]: Collection<StandardSchemaV1.InferInput<S[Name]>, StandardSchemaV1.InferOutput<S[Name]>>;
+  readonly [Name in keyof S]: SharedValues<StandardSchemaV1.InferInput<S[Name]>, StandardSchemaV1.InferOutput<S[Name]>>;
 } & NodeMethods & {
     readonly [Name in keyof K]: Records<
       StandardSchemaV1.InferInput<K[Name]["schema"]>,

@@ -3,6 +3,7 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { clock } from "../base/clock.ts";
 import { HostError, type Terms } from "../base/host-error.ts";
 import { inSlices } from "../base/slices.ts";
+import { RELAY_RULES } from "../collections/item-record.ts";
 import { checkCollection } from "../collections/schema.ts";
 import { openDevice } from "../device/open-device.ts";
 import { checkedOptions } from "../device/options.ts";
@@ -62,7 +63,7 @@ export async function openNodeOn<K extends Kinds, Listen, S extends SharedSchema
   const shared = sharedFrom(options);
   const rules = withPresence({
     kinds: kinds.map(([, kind]) => definitionOf(kind)),
-    unknownKinds: { ...RECORD_LIMITS, compare: compareShared },
+    unknownKinds: { ...RECORD_LIMITS, limitPerOwner: RELAY_RULES.limitPerOwner, compare: compareShared },
   });
   // Treat an empty invite as absent: it may come from an environment variable that is set but empty.
   const given = { ...options, invite: options.invite || undefined };
@@ -70,10 +71,11 @@ export async function openNodeOn<K extends Kinds, Listen, S extends SharedSchema
   const device = await openDevice(platform, library, given);
   warnOfRefusals(device);
   const forgetSoon = forgetterOf(device);
-  const queue = new WriteQueue(device);
+  const queue = new WriteQueue(device, true);
+  const sharedQueue = new WriteQueue(device, false);
   const opened = [
     ...kinds.map(([property, kind]) => ({ property, ...openRecords(kind, device, queue) })),
-    ...shared.map(([property, schema]) => ({ property, ...openShared(property, schema, device) })),
+    ...shared.map(([property, schema]) => ({ property, ...openShared(property, schema, device, sharedQueue) })),
   ];
   const peers = new PeerWatch(device);
   device.observe({
@@ -100,15 +102,17 @@ export async function openNodeOn<K extends Kinds, Listen, S extends SharedSchema
     peers: peers.list,
     onPeers: (listener) => peers.subscribe(listener),
   };
-  const fleet = fleetMethods(device, library.search);
+  const fleet = fleetMethods(device, library);
   // This fails only if the node stops first. The next node without the earlier secret then withdraws it.
-  withdrawEarlierSecrets(device, library.invites, fleet.synced).catch(() => undefined);
+  library.onInvites = () => void withdrawEarlierSecrets(device, library.invites).catch(() => undefined);
+  library.onInvites();
   return {
     ...methods,
     ...fleet,
     async synced(withinMs = SYNCED_WITHIN_MS) {
       const until = clock.elapsedMs() + withinMs;
-      return (await queue.drained(withinMs)) && fleet.synced(until - clock.elapsedMs());
+      const drained = await Promise.all([queue.drained(withinMs), sharedQueue.drained(withinMs)]);
+      return drained.every(Boolean) && fleet.synced(until - clock.elapsedMs());
     },
     ...Object.fromEntries(opened.map(({ property, records }) => [property, records])),
   } as HostNode<K, S>;
@@ -120,10 +124,15 @@ function sharedFrom({
   kinds,
   onWarning,
 }: NodeOptions<Kinds, unknown, SharedSchemas>): [string, StandardSchemaV1][] {
-  const entries = Object.entries(shared ?? {});
-  if (shared && (typeof shared !== "object" || entries.some(([, schema]) => !("~standard" in Object(schema))))) {
-    warnerOf(TERMS, onWarning)({ code: "option_unknown", message: "shared has no effect: pass an object of schemas" });
-    return [];
+  const given = Object.entries(typeof shared === "object" ? (shared ?? {}) : {});
+  const entries = given.filter(([, schema]) => "~standard" in Object(schema));
+  if (shared && (typeof shared !== "object" || entries.length < given.length)) {
+    const ignored = given.filter((entry) => !entries.includes(entry)).map(([name]) => `shared.${name}`);
+    const subject = entries.length > 0 ? ignored.join(", ") : "shared";
+    warnerOf(
+      TERMS,
+      onWarning,
+    )({ code: "option_unknown", message: `${subject} has no effect: pass an object of schemas` });
   }
   for (const [name, schema] of entries) {
     checkCollection(name, { schema });

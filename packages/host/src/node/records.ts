@@ -1,16 +1,13 @@
 import type { OwnerId, RecordKey, SignedRecord } from "@arctic/core";
-import { clock } from "../base/clock.ts";
-import { HostError, withSubject } from "../base/host-error.ts";
-import { Listeners } from "../base/listeners.ts";
-import { checkedText } from "../base/schema.ts";
 import type { Device } from "../device/device.ts";
 import { isGreeted } from "../device/engine.ts";
 import type { Write } from "../device/writes.ts";
-import type { Change, Operation, Records } from "./contract.ts";
+import type { Change, Records } from "./contract.ts";
 import { definitionOf, type Kind } from "./kind.ts";
+import { writesOf } from "./operations.ts";
+import { Publisher } from "./publisher.ts";
 import { RecordIndex } from "./record-index.ts";
 import { Slots, VACANT } from "./slots.ts";
-import { subscribeTo } from "./subscribe.ts";
 import type { WriteQueue } from "./write-queue.ts";
 
 /** The records of a kind, with the methods by which the node updates them. */
@@ -23,44 +20,14 @@ export interface OpenRecords<Api = Records<unknown, unknown>> {
   reload(): void;
 }
 
-/** Each change costs a subscriber a new list. Above this many entries, the changes of a burst share one list. */
-const LONG_LIST = 1_000;
-
 /** Opens the records of a kind on a device. The caller applies the records that the node already holds. */
 export function openRecords(kind: Kind, device: Device, queue: WriteQueue): OpenRecords {
   const { name } = definitionOf(kind);
   const index = new RecordIndex(kind.schema);
-  const subscribers = new Listeners();
-  const changeListeners = new Listeners<[Change<unknown>]>();
-  const undelivered: Change<unknown>[] = [];
+  const list = () => index.list();
+  const publisher = new Publisher<Change<unknown>, ReturnType<typeof list>>(list, () => index.size);
   const slots = new Slots();
-  let isInBurst = false;
-
-  /** Tells the application how the index has changed. */
-  function publish(): void {
-    const changes = index.takeChanges();
-    if (changes.length === 0) return;
-    const isDelivering = undelivered.length > 0;
-    for (const change of changes) undelivered.push(change);
-    // A listener may write. The outer call then delivers that change, so that all listeners see the same order.
-    if (isDelivering) return;
-    for (const change of undelivered) changeListeners.call(change);
-    undelivered.length = 0;
-    callSubscribers();
-  }
-
-  function callSubscribers(): void {
-    const isLong = index.size > LONG_LIST;
-    if (isLong && isInBurst) return;
-    if (isLong) {
-      isInBurst = true;
-      clock.afterTurn(() => {
-        isInBurst = false;
-        subscribers.call();
-      });
-    }
-    subscribers.call();
-  }
+  const publish = () => publisher.publish(index.takeChanges());
 
   /** Indexes what the registry holds now, because a record's notice may arrive after its successor's. */
   function refresh(owner: OwnerId, id: string): void {
@@ -102,45 +69,16 @@ export function openRecords(kind: Kind, device: Device, queue: WriteQueue): Open
     return [{ type: "write", kind: name, id: latest, body: { json } }, ...older.map(deletion)];
   }
 
-  /** Returns the content that an operation stores, or `undefined` for a deletion. Throws HostError. */
-  function contentOf(operation: Operation<unknown>): string | undefined {
-    const { type, id } = operation;
-    if (typeof id !== "string" || id === "") throw new HostError("value_refused", "an id must be a non-empty string");
-    if (type === "delete") return undefined;
-    if (type !== "put") throw new HostError("value_refused", 'the type must be "put" or "delete"');
-    return `{"id":${JSON.stringify(id)},"value":${checkedText(kind.schema, operation.value)}}`;
-  }
-
-  async function batch(operations: Iterable<Operation<unknown>>): Promise<void> {
-    if (typeof operations?.[Symbol.iterator] !== "function")
-      throw new HostError("value_refused", `${kind.name}: pass a list of operations to batch`);
-    /** The id that an error names. */
-    let current: string | undefined;
-    try {
-      const checked = Array.from(operations, (operation) => {
-        current = operation?.id;
-        return { id: current, json: contentOf(operation ?? {}) };
-      });
-      await queue.write(checked, ({ id, json }) => {
-        current = id;
-        device.engine.checkRunning();
-        apply(writesFor(id, json).flatMap((write) => device.writes.feed(write) ?? []));
-      });
-      if (isInBurst) subscribers.call();
-    } catch (error) {
-      throw withSubject(error, `${kind.name} ${current}`);
-    }
-  }
-
-  const list = () => index.list();
   const records: Records<unknown, unknown> = {
-    put: (id, value) => batch([{ type: "put", id, value }]),
-    delete: (id) => batch([{ type: "delete", id }]),
-    batch,
+    ...writesOf(kind, queue, publisher, (id, value) => {
+      device.engine.checkRunning();
+      const json = value && `{"id":${JSON.stringify(id)},"value":${value}}`;
+      apply(writesFor(id, json).flatMap((write) => device.writes.feed(write) ?? []));
+    }),
     get: (id, owner = device.id) => index.get(owner, id)?.value,
     list,
-    subscribe: (listener) => subscribeTo(subscribers, list, listener),
-    onChange: (listener) => changeListeners.add(listener),
+    subscribe: (listener) => publisher.subscribe(listener),
+    onChange: (listener) => publisher.onChange(listener),
   };
   return { records, apply, drop, reload };
 }

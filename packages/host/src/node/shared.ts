@@ -3,22 +3,32 @@
  * outlive their writers, and all holders of one secret replace the same record.
  */
 
-import type { LiveRecord, OperatorKeyId, SignedRecord } from "@arctic/core";
-import { isId, issueRecord, nextVersion } from "@arctic/core";
+import type { LiveRecord, OperatorKeyId } from "@arctic/core";
+import { issueRecord, nextVersion } from "@arctic/core";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { clock } from "../base/clock.ts";
+import { frozen } from "../base/frozen.ts";
 import { HostError, withSubject } from "../base/host-error.ts";
-import type { Collection, CollectionHost } from "../collections/collection.ts";
-import { openCollection } from "../collections/collection.ts";
-import { compareRanks } from "../collections/item-record.ts";
+import { validate } from "../base/schema.ts";
+import { type CollectionHost, openCollection } from "../collections/collection.ts";
+import { recordIdOf } from "../collections/item-id.ts";
+import { compareRanks, isDeletion, isShared, kindNameOf, valueIn } from "../collections/item-record.ts";
+import { type Entry, hasValue } from "../collections/items.ts";
 import { membersWithout, SHARED_FEATURE } from "../compat/fleets.ts";
 import type { Device } from "../device/device.ts";
 import { deciderOf, isAdmin, isValid } from "../membership/keys.ts";
+import type { SharedChange, SharedValues } from "./contract.ts";
+import { Deletions } from "./deletions.ts";
+import { RECORD_LIMITS } from "./kind.ts";
+import { writesOf } from "./operations.ts";
+import { Publisher } from "./publisher.ts";
 import type { OpenRecords } from "./records.ts";
+import type { WriteQueue } from "./write-queue.ts";
 
 const MAX_VALUE_BYTES = 60_000;
 
-const isShared = ({ kind, owner }: SignedRecord): boolean => kind.startsWith("app.") && !isId("peer", owner);
+/** The winning entries of an id, before and after a change. */
+type Election = readonly [before: Entry | undefined, after: Entry | undefined];
 
 /** Every node orders shared records in this way, even if it does not list their collection. */
 export function compareShared(a: LiveRecord, b: LiveRecord): number {
@@ -29,28 +39,78 @@ export function openShared(
   name: string,
   schema: StandardSchemaV1,
   device: Device,
-): OpenRecords<Collection<unknown, unknown>> {
-  const options = { schema, writers: "admins", maxBytes: MAX_VALUE_BYTES } as const;
-  const { collection, apply, review, reload, close } = openCollection(name, options, hostOf(device));
-  device.onStop(close);
-  return {
-    records: collection,
-    apply: (records) =>
-      apply(
-        records.filter((record): record is LiveRecord => isShared(record) && "body" in record && device.holds(record)),
-      ),
-    drop: review,
-    reload,
+  queue: WriteQueue,
+): OpenRecords<SharedValues<unknown, unknown>> {
+  const kind = kindNameOf(name, false);
+  const signer = hostOf(device);
+  const deletions = new Deletions(device, kind, signer.sign);
+  const elections: Election[] = [];
+  const host: CollectionHost = {
+    ...signer,
+    onElect: (...election) => void elections.push(election),
+    sign: (_, id, body) =>
+      signer.sign(kind, id, isDeletion({ body }) ? { ...body, serial: deletions.nextSerial() } : body),
   };
+  const open = openCollection(name, { schema, writers: "admins", maxBytes: MAX_VALUE_BYTES }, host);
+  const { collection, items } = open;
+  const publisher = new Publisher<Election, ReturnType<typeof collection.list>>(collection.list, () => items.size);
+  elections.length = 0;
+  collection.subscribe(() => publisher.publish(elections.splice(0)));
+  device.onStop(open.close);
+
+  function write(id: string, json: string | undefined): void {
+    // The registry may hold a write whose notice has not come yet. This write must beat it.
+    const held = device.node.registry.get(kind, host.device as OperatorKeyId, recordIdOf(id));
+    if (held !== undefined && "body" in held) open.apply([held]);
+    const limit = RECORD_LIMITS.limitPerOwner;
+    if (json !== undefined && items.size >= limit && !hasValue(items.entriesOf(id, host.me)))
+      throw new HostError("record_quota", `the collection has ${limit} values: delete some`);
+    open.change(id, json && JSON.parse(json));
+  }
+
+  return {
+    records: {
+      ...collection,
+      ...writesOf({ name, schema, checkId: recordIdOf }, queue, publisher, write),
+      subscribe: (listener) => publisher.subscribe(listener),
+      onChange: (listener) =>
+        publisher.onChange((election) => {
+          const change = changeIn(schema, election);
+          if (change !== undefined) listener(change);
+        }),
+    },
+    apply(records) {
+      const own = records.filter(
+        (record) => record.kind === kind && isShared(record) && "body" in record,
+      ) as LiveRecord[];
+      deletions.note(own);
+      open.apply(own.filter((record) => device.holds(record)));
+    },
+    drop: open.review,
+    reload: open.reload,
+  };
+}
+
+/** A value that the schema refuses counts as absent, as it does in `list`. */
+function changeIn(schema: StandardSchemaV1, [before, after]: Election): SharedChange<unknown> | undefined {
+  const read = (entry: Entry | undefined) => {
+    const result = entry && validate(schema, valueIn(entry.record));
+    return entry && result && "value" in result ? { id: entry.id, value: result.value } : undefined;
+  };
+  const was = read(before);
+  const is = read(after);
+  if (is !== undefined) return frozen({ type: "put", ...is, previous: was?.value });
+  return was && frozen({ type: "delete", id: was.id, previous: was.value });
 }
 
 function hostOf(device: Device): CollectionHost {
   const me = device.profile.member.clientId;
-  const { crypto, operator, customerId } = deciderOf(device.signer(), me);
+  const { crypto, operator } = deciderOf(device.signer(), me);
   const keyOf = (id: string) => device.node.cluster.clients.key(id as OperatorKeyId);
   return {
     me,
     team: "node",
+    isShared: true,
     device: operator.keyId,
     errorOf: withSubject,
     now: () => clock.now(),
@@ -79,6 +139,7 @@ function hostOf(device: Device): CollectionHost {
         clock.now(),
         Number.POSITIVE_INFINITY,
       );
+      const customerId = device.node.cluster.license.customer_id;
       const record = issueRecord(crypto, operator, { kind, id, version, customerId }, { body });
       device.engine.feed({ type: "merge", records: [record] });
       if (!device.holds(record))

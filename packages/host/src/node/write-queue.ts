@@ -1,4 +1,4 @@
-import { clock, POLL_MS, sleep } from "../base/clock.ts";
+import { clock, POLL_MS, sleep, within } from "../base/clock.ts";
 import type { Device } from "../device/device.ts";
 
 /**
@@ -8,10 +8,13 @@ import type { Device } from "../device/device.ts";
  */
 export class WriteQueue {
   readonly #device: Device;
+  readonly #waitsAfterRestart: boolean;
   /** Resolves once all writes so far have taken effect or failed. Absent if they have. */
   #last: Promise<void> | undefined;
 
-  constructor(device: Device) {
+  /** @param waitsAfterRestart false for shared values, whose stamps decide between an old copy and the others */
+  constructor(device: Device, waitsAfterRestart: boolean) {
+    this.#waitsAfterRestart = waitsAfterRestart;
     this.#device = device;
   }
 
@@ -48,17 +51,16 @@ export class WriteQueue {
   }
 
   /** Resolves to true once the writes so far have taken effect or failed, or to false after `withinMs`. */
-  drained(withinMs: number): Promise<boolean> {
-    return new Promise((resolve) => {
-      const cancel = clock.after(withinMs, () => resolve(false));
-      void Promise.resolve(this.#last).then(() => {
-        cancel();
-        resolve(true);
-      });
-    });
+  async drained(withinMs: number): Promise<boolean> {
+    return (
+      (await within(
+        withinMs,
+        Promise.resolve(this.#last).then(() => true),
+      )) ?? false
+    );
   }
 
   #isRecovering(): boolean {
-    return this.#device.node.cluster.writesFrom > clock.now() - 1;
+    return this.#waitsAfterRestart && this.#device.node.cluster.writesFrom > clock.now() - 1;
   }
 }

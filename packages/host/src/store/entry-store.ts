@@ -25,6 +25,8 @@ export class EntryStore implements Store {
   #saving: ReadonlyMap<string, unknown> | undefined;
   #writing: Promise<void> = Promise.resolve();
   #hasFailed = false;
+  /** The keys in which the backend differs from the cache since `replace`. Each write includes them until one succeeds. */
+  #replaced: ReadonlySet<string> | undefined;
 
   private constructor(backend: Backend, name: string, saved: Map<string, unknown>) {
     this.name = name;
@@ -78,6 +80,18 @@ export class EntryStore implements Store {
   /** Deletes all entries with the next `flush`. */
   clear(): void {
     this.#pending = new Map([...this.#saved.keys()].map((key) => [key, undefined]));
+  }
+
+  /** Replaces all entries. `load` returns the new state at once, and the backend gets all of it in one write. */
+  replace(values: Readonly<Record<string, object>>, records: readonly SignedRecord[]): void {
+    const before = [this.#saved, this.#queued, this.#saving, this.#replaced].flatMap((keys) => [
+      ...(keys?.keys() ?? []),
+    ]);
+    for (const changes of [this.#saved, this.#queued, this.#pending]) changes?.clear();
+    for (const [name, value] of Object.entries(values)) this.#saved.set(name, value);
+    for (const record of records) this.#saved.set(RECORD_PREFIX + recordKey(record), record);
+    this.#replaced = new Set([...before, ...this.#saved.keys()]);
+    this.#pending = new Map(Object.entries(values));
   }
 
   /** Updates the cache with entries that another tab has saved in the same backend. Returns the records among them. */
@@ -166,7 +180,11 @@ export class EntryStore implements Store {
     return ![this.#pending, this.#queued, this.#saving].some((changes) => changes?.has(key));
   }
 
-  async #save(entries: ReadonlyMap<string, unknown>): Promise<void> {
+  async #save(changes: ReadonlyMap<string, unknown>): Promise<void> {
+    const replaced = this.#replaced;
+    const entries = replaced
+      ? new Map([...[...replaced].map((key) => [key, this.#saved.get(key)] as const), ...changes])
+      : changes;
     const texts = [...entries].map(([key, value]) => [key, value && JSON.stringify(value)] as const);
     this.#saving = entries;
     try {
@@ -177,6 +195,9 @@ export class EntryStore implements Store {
     } finally {
       this.#saving = undefined;
     }
+    // A replacement during this write has made its entries obsolete.
+    if (this.#replaced !== replaced) return;
+    this.#replaced = undefined;
     for (const [key, value] of entries)
       if (value === undefined) this.#saved.delete(key);
       else this.#saved.set(key, value);

@@ -32,12 +32,21 @@ export interface PortLike {
 /** An open connection that the application provides. */
 export type Connection = SocketLike | PortLike;
 
-/** The node to which a listener hands its accepted connections. */
+/** Returns the error for an address that has neither answered nor refused. */
+export function timeoutAt(address: string): Error {
+  return new DOMException(`${address}: no answer in time`, "TimeoutError");
+}
+
+export const isTimeout = (error: unknown): boolean => error instanceof DOMException && error.name === "TimeoutError";
+
+/** The node to which a listener hands its accepted connections. Its cluster and its invites may change. */
 export interface Acceptor {
   readonly cluster: string;
   /** The name of the store, if several tabs may run this node. */
   readonly sharedStore?: string | undefined;
   readonly sealedInvites?: readonly string[] | undefined;
+  /** Called with the sealed invites of a node that has asked a question. */
+  onSealedInvites?(sealed: readonly string[]): void;
   /** Called with a warning if other processes accept connections on the same port. */
   onSharedPort?(message: string): void;
   /** False while another tab answers for this node. */

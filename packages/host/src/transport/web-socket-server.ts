@@ -8,7 +8,7 @@ import { guessCluster } from "../compat/old-nodes.ts";
 import { announcedFormOf } from "./address.ts";
 import { type Acceptor, type Listener, pipeOf, type SocketLike } from "./pipe.ts";
 import type { SeedAnswer } from "./question.ts";
-import { ANSWER_MS, askSeed, QUESTION_PREFIX } from "./question.ts";
+import { ANSWER_MS, askSeed, QUESTION_PREFIX, sealedIn } from "./question.ts";
 import { createSocketServer } from "./server-sockets.ts";
 import { SUBPROTOCOL } from "./web-socket.ts";
 
@@ -45,11 +45,15 @@ export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor
       acceptor.accept(pipeOf(socket as unknown as SocketLike), request.socket.remoteAddress ?? ""),
     );
   const answer =
-    (content: SeedAnswer): Upgrade =>
+    (content: SeedAnswer, acceptors: readonly Acceptor[]): Upgrade =>
     (request, stream, head) =>
       sockets.handleUpgrade(request, stream, head, (socket) => {
         socket.on("error", () => undefined);
-        socket.once("message", () => socket.send(Buffer.from(JSON.stringify(content))));
+        socket.once("message", (question) => {
+          socket.send(Buffer.from(JSON.stringify(content)));
+          const sealed = sealedIn(new TextDecoder().decode(question as Uint8Array));
+          for (const one of acceptors) one.onSealedInvites?.(sealed);
+        });
         socket.once(
           "close",
           clock.after(ANSWER_MS, () => socket.terminate()),
@@ -59,12 +63,7 @@ export async function listenWebSocket(options: ListenOptions, acceptor: Acceptor
   const onOtherCluster = () => {
     if (clock.elapsedMs() >= quietUntil) acceptor.onOtherCluster?.(describeOtherCluster);
   };
-  const removeRoute = addRoute(server, acceptor.cluster, {
-    upgrade,
-    answer,
-    sealed: acceptor.sealedInvites ?? [],
-    onOtherCluster,
-  });
+  const removeRoute = addRoute(server, { acceptor, upgrade, answer, onOtherCluster });
   if (shared === undefined) {
     // Ignore errors, so that a failed accept does not end the process.
     server.on("error", () => undefined);
@@ -117,15 +116,15 @@ async function loadHttp(): Promise<typeof import("node:http")> {
 }
 
 interface Route {
+  readonly acceptor: Acceptor;
   readonly upgrade: Upgrade;
-  readonly answer: (content: SeedAnswer) => Upgrade;
-  readonly sealed: readonly string[];
+  readonly answer: (content: SeedAnswer, acceptors: readonly Acceptor[]) => Upgrade;
   readonly onOtherCluster: () => void;
 }
 
 /** The single `upgrade` listener that all nodes on an HTTP server share. */
 interface Router {
-  readonly routeByCluster: Map<string, Route>;
+  readonly routes: Set<Route>;
   /** Whether several clusters have shared the server. It is then usual that one of them is closed. */
   isShared: boolean;
   readonly listener: Upgrade;
@@ -137,23 +136,24 @@ const routerByServer = new WeakMap<Server, Router>();
  * Passes a cluster's upgrades to its route until the returned function is called. Throws HostError if the cluster
  * already has a route.
  */
-function addRoute(server: Server, cluster: string, route: Route): () => void {
+function addRoute(server: Server, route: Route): () => void {
   const router = routerByServer.get(server) ?? createRouter(server);
-  const { routeByCluster, listener } = router;
-  if (routeByCluster.has(cluster))
+  const { routes, listener } = router;
+  const { cluster } = route.acceptor;
+  if ([...routes].some(({ acceptor }) => acceptor.cluster === cluster))
     throw new HostError("option_invalid", `a member of ${cluster} listens on this server already: use another server`);
   routerByServer.set(server, router);
-  if (routeByCluster.size === 0) server.on("upgrade", listener);
+  if (routes.size === 0) server.on("upgrade", listener);
   else router.isShared = true;
-  routeByCluster.set(cluster, route);
+  routes.add(route);
   return () => {
-    routeByCluster.delete(cluster);
-    if (routeByCluster.size === 0) server.off("upgrade", listener);
+    routes.delete(route);
+    if (routes.size === 0) server.off("upgrade", listener);
   };
 }
 
 function createRouter(server: Server): Router {
-  const routeByCluster = new Map<string, Route>();
+  const routes = new Set<Route>();
   const listener: Upgrade = (request, stream, head) => {
     const offered = request.headers["sec-websocket-protocol"]?.split(",").map((name) => name.trim());
     if (!offered?.includes(SUBPROTOCOL)) {
@@ -161,23 +161,22 @@ function createRouter(server: Server): Router {
       if (server.listenerCount("upgrade") === 1) stream.destroy();
       return;
     }
+    const routeByCluster = new Map([...routes].map((route) => [route.acceptor.cluster, route]));
     const query = new URLSearchParams(request.url?.replace(/^[^?]*/, ""));
     const cluster = query.getAll("cluster").at(-1) ?? guessCluster([...routeByCluster.keys()]);
     if (cluster.startsWith(QUESTION_PREFIX)) {
-      const routes = [...routeByCluster.values()];
+      const [first] = routes;
+      const acceptors = [...routes].map(({ acceptor }) => acceptor);
       const is_member = routeByCluster.has(cluster.slice(QUESTION_PREFIX.length));
-      return routes[0]?.answer({ is_member, sealed: routes.flatMap(({ sealed }) => sealed), listener: LISTENER })(
-        request,
-        stream,
-        head,
-      );
+      const sealed = acceptors.flatMap(({ sealedInvites = [] }) => sealedInvites);
+      return first?.answer({ is_member, sealed, listener: LISTENER }, acceptors)(request, stream, head);
     }
     const route = routeByCluster.get(cluster);
     if (route !== undefined) return route.upgrade(request, stream, head);
     stream.destroy();
     if (!router.isShared && !query.has("search")) for (const only of routeByCluster.values()) only.onOtherCluster();
   };
-  const router: Router = { routeByCluster, listener, isShared: false };
+  const router: Router = { routes, listener, isShared: false };
   return router;
 }
 

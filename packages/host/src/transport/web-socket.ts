@@ -1,8 +1,8 @@
 import { readableFormOf, urlOf } from "./address.ts";
-import { type Pipe, pipeOf, type SocketLike } from "./pipe.ts";
+import { type Pipe, pipeOf, type SocketLike, timeoutAt } from "./pipe.ts";
 
 export const SUBPROTOCOL = "arctic.team.v1";
-/** A node counts as alone once its search has failed, so a search waits longer. */
+/** A seed may be slow, so a search waits longer. */
 const DIAL_MS = { member: 4_000, search: 8_000 };
 
 export type OpenSocket = (url: string, subprotocol: string) => WebSocket;
@@ -32,7 +32,7 @@ export function connectWebSocket(
     };
     const timer = setTimeout(
       () => {
-        fail("no answer in time");
+        reject(timeoutAt(address));
         socket.close();
       },
       isSearch ? DIAL_MS.search : DIAL_MS.member,

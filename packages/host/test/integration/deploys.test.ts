@@ -1,4 +1,6 @@
 /** What a fleet keeps through deploys, over real sockets. */
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { createSecret, type HostWarning, memoryBackend, openNode } from "@arctic/host";
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
@@ -151,4 +153,87 @@ test("both sides of a long list catch up after changes, additions and deletions 
   });
   for (const id of "xyz") await b.things.put(id, 1);
   expect(seen).toBe(4_020 + 110 + 3);
+});
+
+test("replicas that found a cluster with a later secret move into the fleet of a store that only dials", async () => {
+  const [old, next] = [createSecret(), createSecret()];
+  const [stored, newStore] = [memoryBackend(), memoryBackend()];
+  const holder = await start({ secret: [next, old], store: stored });
+  await holder.flags.put("before", "the outage");
+  await holder.close();
+  const early = await start({ secret: next, store: newStore });
+  await early.flags.put("during", "the outage");
+  await early.things.put("own", 1);
+  const returned = await openNode({
+    kinds,
+    shared: { flags: z.string() },
+    secret: next,
+    store: stored,
+    seeds: early.address,
+  });
+  onTestFinished(() => returned.close());
+  expect(await returned.synced()).toBe(true);
+  expect(returned.things.get("own", early.id)).toBe(1);
+  expect(returned.flags.list().map(({ id }) => id)).toEqual(["before", "during"]);
+  expect(await early.synced()).toBe(true);
+  await early.close();
+  const again = await start({ secret: next, store: newStore });
+  expect([again.id, again.core.node.cluster.id]).toEqual([early.id, returned.core.node.cluster.id]);
+  expect(again.flags.list().map(({ id }) => id)).toEqual(["before", "during"]);
+});
+
+test("a seed that never answers delays only synced, which is false and names the seed", async () => {
+  const sockets: Socket[] = [];
+  const silent = createServer((socket) => void sockets.push(socket.on("error", () => undefined))).listen(
+    0,
+    "127.0.0.1",
+  );
+  await once(silent, "listening");
+  onTestFinished(() => {
+    silent.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  const node = await start({ secret: createSecret(), seeds: `127.0.0.1:${(silent.address() as AddressInfo).port}` });
+  await vi.waitFor(
+    async () => {
+      expect(await node.synced(2_000)).toBe(false);
+      expect(node.warnings).toEqual(["seed_silent"]);
+    },
+    { timeout: 60_000 },
+  );
+});
+
+test("shared values tell their listeners what records tell theirs", async () => {
+  const node = await start({ secret: createSecret() });
+  const calls = [];
+  for (const values of [node.things, node.flags] as const) {
+    const seen: unknown[] = [];
+    await values.put("a", "1");
+    values.subscribe((all) => seen.push(all.map(({ id, value }) => `${id}=${value}`)));
+    values.onChange(({ type, id, previous }) => seen.push({ type, id, previous }));
+    await values.batch([
+      { type: "put", id: "a", value: "2" },
+      { type: "delete", id: "unknown" },
+      { type: "delete", id: "a" },
+    ]);
+    const refused = values.batch([
+      { type: "put", id: "b", value: "3" },
+      { type: "put", id: "", value: "4" },
+    ]);
+    await expect(refused).rejects.toMatchObject({ code: "value_refused" });
+    calls.push(seen);
+  }
+  expect(calls[0]).toHaveLength(5);
+  expect(calls[1]).toEqual(calls[0]);
+});
+
+test("old deletions expire, and no value returns, even if an earlier secret has written it", async () => {
+  const [old, next] = [createSecret(), createSecret()];
+  const first = await start({ secret: old });
+  await first.flags.put("old", "value");
+  const second = await replace(first, { secret: [next, old] });
+  await second.flags.delete("old");
+  await second.flags.batch(Array.from({ length: 13_000 }, (_, at) => ({ type: "delete", id: `${at}` }) as const));
+  await vi.waitFor(() => expect(second.core.node.registry.size).toBeLessThan(12_000), { timeout: 60_000 });
+  expect(second.flags.list()).toEqual([]);
 });

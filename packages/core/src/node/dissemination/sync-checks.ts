@@ -12,6 +12,7 @@ import {
   integer,
   listOf,
   object,
+  oneOf,
   optional,
   type Shaped,
   text,
@@ -19,7 +20,7 @@ import {
 } from "../../encoding/shape.ts";
 import type { MessageOf } from "../../gossip/message.ts";
 import { Ranges, rangeOfBucket, shortHashOf } from "../../gossip/ranges.ts";
-import type { OwnerId } from "../../identity/id.ts";
+import type { OwnerId, PeerId } from "../../identity/id.ts";
 import { BUCKETS } from "../../registry/digest.ts";
 import type { RecordKey } from "../../registry/record.ts";
 import type { RegistryEntry } from "../../registry/registry.ts";
@@ -44,6 +45,7 @@ const listingShape = listOf(tuple(text(1, 384), integer(1), hashShape), MOST_LIS
 const questionShape = object({
   compare: listOf(tuple(bucketShape, hashShape), MOST_ASKED),
   can_split: optional(boolean),
+  is_leaving: optional(boolean),
 });
 const answerShape = object({
   same: listOf(bucketShape, MOST_ASKED),
@@ -51,6 +53,32 @@ const answerShape = object({
   split: optional(listOf(bucketShape, MOST_ASKED)),
   listed: listOf(tuple(bucketShape, listingShape), MOST_ASKED),
 });
+
+const statusShape = object({
+  /**
+   * Absent once the peer has the cluster's records. `searching`: one of its seeds may still answer. `waiting`: none can,
+   * but a linked peer's seed may.
+   */
+  catching_up: optional(oneOf("searching", "waiting")),
+  /** The peer is about to end, and its records end with it. */
+  is_leaving: optional(boolean),
+});
+
+/** What a peer says about itself in a comparison. */
+export type SyncStatus = Shaped<typeof statusShape>;
+
+/** Compares this peer's records, as they were when the check began, with those of its linked members. */
+export interface SyncCheck {
+  /**
+   * True once there is a linked member, and each linked member and this peer hold what the other side held, or later
+   * versions. The host calls it repeatedly, and then feeds `wake`, which sends the next rounds.
+   */
+  hasPassed(): boolean;
+  /** The status of each linked member that has passed. */
+  statuses(): SyncStatus[];
+  /** True if a member that was not leaving has shown that it holds this peer's records, even in a later check or in a check of its own. */
+  isReceived(): boolean;
+}
 
 type WantedKey = [kind: string, owner: OwnerId, id: string];
 
@@ -67,11 +95,15 @@ interface Comparison {
   /** The nonce of the unanswered ping. */
   nonce?: string | undefined;
   nextRoundAt: Millis;
+  /** From the member's first answer, so that the comparison covers all that the member held then. */
+  status?: SyncStatus;
 }
 
 interface Progress {
   /** The latest check that the member has passed. */
   passed: number;
+  /** The member's status in that check. */
+  status: SyncStatus;
   comparison?: Comparison | undefined;
   /** True if the member's pongs have no listings, so that only equal hashes settle a comparison. */
   hasOnlyHashes?: boolean;
@@ -82,10 +114,19 @@ export class SyncChecks {
   readonly #state: NodeState;
   readonly #heartbeats: () => Heartbeats;
   readonly #flowControl: () => FlowControl;
-  readonly #progress = new PerLink((): Progress => ({ passed: 0 }));
+  readonly #progress = new PerLink((): Progress => ({ passed: 0, status: {} }));
+  readonly #status: () => SyncStatus;
   #checks = 0;
+  /** The latest check whose records a member is known to hold. */
+  #received = 0;
 
-  constructor(state: NodeState, heartbeats: () => Heartbeats, flowControl: () => FlowControl) {
+  constructor(
+    state: NodeState,
+    heartbeats: () => Heartbeats,
+    flowControl: () => FlowControl,
+    status = (): SyncStatus => ({}),
+  ) {
+    this.#status = status;
     this.#state = state;
     this.#heartbeats = heartbeats;
     this.#flowControl = flowControl;
@@ -95,24 +136,27 @@ export class SyncChecks {
     return this.#state.links.inUse().some((link) => this.#flowControl().isBusy(link));
   }
 
-  /**
-   * Begins a check. The returned function is true once there is a linked member, and each linked member and this peer
-   * hold what the other side held at this call, or later versions. The host calls it repeatedly, and then feeds `wake`,
-   * which sends the next rounds.
-   */
-  begin(): () => boolean {
+  begin(): SyncCheck {
+    const state = this.#state;
     const check = ++this.#checks;
-    return () => {
-      const state = this.#state;
-      const members = state.links.inUse().filter((link) => link.heartbeat && state.isMember(link.peer));
-      const waiting = members.filter((link) => this.#progress.of(link).passed < check);
-      for (const link of waiting) state.timers.set(`${link.id} compare`, 0, () => this.#ask(link));
-      return members.length > 0 && waiting.length === 0;
+    const members = () => state.links.inUse().filter((link) => link.heartbeat && state.isMember(link.peer));
+    return {
+      hasPassed: () => {
+        const linked = members();
+        const waiting = linked.filter((link) => this.#progress.of(link).passed < check);
+        for (const link of waiting) state.timers.set(`${link.id} compare`, 0, () => this.#ask(link));
+        return linked.length > 0 && waiting.length === 0;
+      },
+      statuses: () =>
+        members()
+          .map((link) => this.#progress.of(link))
+          .flatMap(({ passed, status }) => (passed >= check ? status : [])),
+      isReceived: () => this.#received >= check,
     };
   }
 
   /** Returns the fields that the pong adds if a member's ping asks for a comparison. */
-  answer(link: Link, ping: unknown): Shaped<typeof answerShape> | undefined {
+  answer(link: Link, ping: unknown): (Shaped<typeof answerShape> & SyncStatus) | undefined {
     if (!hasShape(questionShape, ping) || !this.#state.isMember(link.peer)) return undefined;
     const rangesOf = this.#ranges();
     const same: number[] = [];
@@ -130,7 +174,9 @@ export class SyncChecks {
         if (room >= 0) listed.push([bucket, entries.map((entry) => [entry.key, entry.record.version, hashOf(entry)])]);
       }
     }
-    return { same, split, listed };
+    const holdsAll = new Set(same.filter((bucket) => bucket < BUCKETS)).size === BUCKETS;
+    if (holdsAll && this.#isHeir(link, ping.is_leaving)) this.#received = this.#checks;
+    return { same, split, listed, ...this.#status() };
   }
 
   handlePong(link: Link, pong: MessageOf<"pong">): void {
@@ -140,6 +186,8 @@ export class SyncChecks {
     if (comparison?.nonce !== pong.nonce) return;
     const { open, startedAt } = comparison;
     progress.hasOnlyHashes = !hasShape(answerShape, pong);
+    const { catching_up, is_leaving }: SyncStatus = hasShape(statusShape, pong) ? pong : {};
+    if (!progress.hasOnlyHashes) comparison.status ??= { catching_up };
     const { others, peers } = registry.hashes;
     if (pong.hashes?.others === others && pong.hashes.peers === peers) open.clear();
     else if (hasShape(answerShape, pong)) this.#settle(link, open, pong);
@@ -148,7 +196,16 @@ export class SyncChecks {
     comparison.nextRoundAt = now.monotonic + Math.min(SECOND_MS, (now.monotonic - startedAt) / 4);
     if (open.size > 0) return;
     progress.passed = comparison.check;
+    progress.status = { ...comparison.status, is_leaving };
+    if (this.#isHeir(link, is_leaving)) this.#received = Math.max(this.#received, comparison.check);
     progress.comparison = undefined;
+  }
+
+  /** A member that is leaving keeps no records. That does not matter if the cluster has no third member. */
+  #isHeir({ peer }: Link, isLeaving = false): boolean {
+    const state = this.#state;
+    const isThird = (other: PeerId) => other !== peer && other !== state.self && state.isMember(other);
+    return !isLeaving || ![...state.authority.admitted().keys()].some(isThird);
   }
 
   #ask(link: Link): void {
@@ -169,7 +226,7 @@ export class SyncChecks {
     const rangesOf = this.#ranges();
     const asked = [...comparison.open.keys()].slice(0, MOST_ASKED);
     const compare = asked.map((bucket) => [bucket, rangesOf(bucket).hashOf(rangeNumbered(bucket))]);
-    const ping = { type: "ping" as const, nonce: comparison.nonce, compare, can_split: true };
+    const ping = { type: "ping" as const, nonce: comparison.nonce, compare, can_split: true, ...this.#status() };
     outbox.send(link.id, ping);
   }
 

@@ -20,6 +20,7 @@ import { type Link, PerLink } from "../state/link.ts";
 import type { SerializedRecord } from "../state/outbox.ts";
 import type { FleetRules, NodeState } from "../state/state.ts";
 import { checkpointKind, isVoidedBy } from "./checkpoint.ts";
+import { deletionCheckpointKind, dropExpiredDeletions, isExpiredDeletion } from "./expired-deletions.ts";
 import { forgottenKind, isForgottenBy } from "./forgotten.ts";
 import { FormerPeers } from "./former-peers.ts";
 import { type Lease, leaseIn, leaseKind } from "./lease.ts";
@@ -63,6 +64,7 @@ export class Fleet implements FleetRules {
     const state = this.#state;
     if (record.kind === leaseKind.name && leaseIn(record) === undefined)
       return err("record_malformed", "the body of a lease");
+    if (isExpiredDeletion(state, record)) return err("record_superseded");
     const isConfirmed = link !== undefined && this.#receipts.confirms(link, record);
     if (
       !isConfirmed &&
@@ -98,7 +100,8 @@ export class Fleet implements FleetRules {
       for (const { key, record: held } of ended)
         if (held.owner !== self || !authority.endingOf(self)) registry.drop(key);
       state.trustChanged();
-    } else if (record.kind === "peer" && record.owner === state.self && isTombstone(record)) this.#leases.sayFarewell();
+    } else if (record.kind === deletionCheckpointKind.name) dropExpiredDeletions(state, record);
+    else if (record.kind === "peer" && record.owner === state.self && isTombstone(record)) this.#leases.sayFarewell();
   }
 
   notesFor(records: readonly SerializedRecord[]): object {

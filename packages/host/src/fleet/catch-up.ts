@@ -1,0 +1,100 @@
+/**
+ * Decides when a node that has started holds its fleet's records. Agreeing with other newcomers proves nothing. So a node
+ * has caught up once it has compared its records with a member that has caught up, or once neither its own seeds nor
+ * those of its linked members can still answer.
+ */
+
+import { beginSyncCheck, type SyncStatus } from "@arctic/core/internal/fleet";
+import { clock } from "../base/clock.ts";
+import type { Device } from "../device/device.ts";
+import { isGreeted } from "../device/engine.ts";
+import { holdsSecret } from "./secret.ts";
+import type { SeedSearch } from "./seeds.ts";
+
+/** The longest pause between two comparisons with members that have not caught up. */
+const RETRY_MS = 1_000;
+const POLL_MS = 100;
+
+export class CatchUp {
+  readonly #search: SeedSearch;
+  #stage: SyncStatus["catching_up"] = "searching";
+  #isLeaving = false;
+  #device: Device | undefined;
+  #cancelPoll: (() => void) | undefined;
+
+  constructor(search: SeedSearch) {
+    this.#search = search;
+  }
+
+  /** What this node tells the members that compare their records with it. */
+  get status(): SyncStatus {
+    return { ...(this.#stage && { catching_up: this.#stage }), ...(this.#isLeaving && { is_leaving: true }) };
+  }
+
+  /** True if this node has caught up, and is linked with a member. Its seeds then do not matter. */
+  get hasSource(): boolean {
+    return this.#stage === undefined && this.#device !== undefined && isGreeted(this.#device);
+  }
+
+  start(device: Device): void {
+    this.#device = device;
+    device.beginSync = () => this.#begin(device);
+    device.onStop(() => this.#cancelPoll?.());
+    this.reset();
+  }
+
+  /** Catches up again. That runs in the background, because other nodes rely on it even if the application never waits. */
+  reset(): void {
+    const device = this.#device as Device;
+    let check: { readonly node: Device["node"]; readonly hasPassed: () => boolean } | undefined;
+    const poll = () => {
+      if (this.#stage === undefined) return;
+      this.#cancelPoll = clock.after(POLL_MS, poll);
+      if (!isGreeted(device)) return;
+      if (check?.node !== device.node) check = { node: device.node, hasPassed: this.#begin(device) };
+      if (!check.hasPassed()) device.engine.tryFeed({ type: "wake" });
+    };
+    this.#cancelPoll?.();
+    this.#stage = "searching";
+    this.#cancelPoll = clock.after(POLL_MS, poll);
+  }
+
+  noteLeaving(): void {
+    this.#isLeaving = true;
+  }
+
+  /** Returns a function that is true once this node has caught up, and agrees with its linked members. */
+  #begin(device: Device): () => boolean {
+    const startedAt = clock.elapsedMs();
+    const isSearchOver = this.#search.begin(device);
+    let check = beginSyncCheck(device.node);
+    let beganAt = startedAt;
+    /** Whether the search was over when the present comparison began. */
+    let wasSearchOver = false;
+    const isCaughtUp = (): boolean => {
+      if (holdsSecret(device.profile) && !hasOtherMembers(device))
+        return isSearchOver() && device.linked().length === 0;
+      if (!check.hasPassed()) return false;
+      const stages = check.statuses().map(({ catching_up }) => catching_up);
+      if (this.#stage === undefined || stages.includes(undefined)) return true;
+      if (wasSearchOver && !stages.includes("searching")) return true;
+      if (wasSearchOver) this.#stage = "waiting";
+      const now = clock.elapsedMs();
+      const isOver = isSearchOver();
+      if (isOver === wasSearchOver && now < beganAt + Math.min(RETRY_MS, (now - startedAt) / 4)) return false;
+      wasSearchOver = isOver;
+      beganAt = now;
+      check = beginSyncCheck(device.node);
+      return isCaughtUp();
+    };
+    return () => {
+      if (!isCaughtUp()) return false;
+      this.#stage = undefined;
+      return true;
+    };
+  }
+}
+
+export function hasOtherMembers({ node }: Device): boolean {
+  return node.peers.list().some(({ standing }) => standing === "member");
+}
