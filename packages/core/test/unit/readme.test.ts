@@ -8,7 +8,15 @@ const examples = examplesIn(new URL("../../README.md", import.meta.url));
 describe("the README", () => {
   it("has a program for each primitive, and one for a node", () => {
     const titles = examples.map(({ title }) => title);
-    expect(titles).toEqual(["Identity", "Handshake", "Vouchers", "Merge", "Tombstones", "A node"]);
+    expect(titles).toEqual([
+      "Identity",
+      "Handshake",
+      "A whole exchange over a socket",
+      "Vouchers",
+      "Merge",
+      "Tombstones",
+      "A node",
+    ]);
   });
 
   it.each(examples)("shows the output of its program: $title", ({ program, output }) => {
