@@ -36,7 +36,7 @@ await main(async () => {
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
   // The goals for large teams are ratios to release 0.2.
   const baseline = name === "team-scale" ? "6a5ae964" : undefined;
-  const args = ["release", "team-scale"].includes(name) ? await withBuiltRelease(flags, baseline) : flags;
+  const args = ["fleet", "release", "team-scale"].includes(name) ? await withBuiltRelease(flags, baseline) : flags;
   if (name === "scorecard") await buildScorecardReleases();
   // Test hosts default to CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
   process.env.ARCTIC_TEST_CONGESTION ??= "kernel";

@@ -1,4 +1,4 @@
-/** `npm run bench -- fleet [--replacements N]`: ten processes of @arctic/host, beside serf and hypercore. */
+/** `npm run bench -- fleet [--replacements N]`: ten processes of @arctic/host, beside serf, hypercore and the last release. */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -15,6 +15,8 @@ const SINGLE_WRITES = 11;
 const BURST = 1_000;
 /** The medians of this many replacements stand for the tenth and for the last. */
 const WINDOW = 15;
+/** The limit leaves room for the noise between two runs. */
+const AS_RELEASED = { atMost: 1, limit: 1.2 };
 const RIVALS = join(import.meta.dirname, "../../build/rivals");
 const HYPERCORE = "hypercore@11.39.5";
 
@@ -38,8 +40,8 @@ async function withMembers<T>(
   }
 }
 
-function withArctic<T>(job: (members: readonly Member[]) => Promise<T>): Promise<T> {
-  const settings = { system: "arctic", secret: createSecret(), victim: `n${SIZE - 1}` };
+function withArctic<T>(job: (members: readonly Member[]) => Promise<T>, checkout?: string): Promise<T> {
+  const settings = { system: "arctic", checkout, secret: createSecret(), victim: `n${SIZE - 1}` };
   return withMembers((at, first) => ({ ...settings, name: `n${at}`, seed: first?.address }), job);
 }
 
@@ -101,6 +103,28 @@ async function measureCatchingUp() {
   }
 }
 
+/** The larger heap of a writer and a reader, after 20,000 and after 100,000 shared values that were deleted again. */
+async function measureChurn() {
+  const settings = { system: "arctic", secret: createSecret() };
+  const writer = await startMember(settings);
+  const members = [writer, await startMember({ ...settings, seed: writer.address })];
+  const heapAfter = async (writes: number) => {
+    await call(writer, "churn", writes);
+    await sleep(2_000);
+    return Math.max(...(await Promise.all(members.map((member) => call<number>(member, "heapMb")))));
+  };
+  try {
+    return { earlyMb: await heapAfter(20_000), lateMb: await heapAfter(80_000) };
+  } finally {
+    for (const member of members) member.process.kill("SIGKILL");
+  }
+}
+
+function replacementCosts(times: number, checkout?: string): Promise<number[]> {
+  const replace = (members: readonly Member[]) => cpuMsOf(members, () => call(members[1] as Member, "replace"));
+  return withArctic((members) => repeated(times, () => replace(members)), checkout);
+}
+
 function measureLargeStore() {
   const folder = mkdtempSync("/dev/shm/arctic-bench-fleet-");
   const args = [
@@ -135,9 +159,11 @@ async function measureHypercore() {
 const ours = await withArctic(measureArctic);
 const serf = await measureSerf(SIZE, SINGLE_WRITES);
 const hypercore = await measureHypercore();
-const costs = await withArctic((members) =>
-  repeated(Number(values.replacements), () => cpuMsOf(members, () => call(members[1] as Member, "replace"))),
-);
+const checkout = process.env.ARCTIC_RELEASE_CHECKOUT;
+const released = await withArctic(measureArctic, checkout);
+const releasedCosts = await replacementCosts(2 + WINDOW, checkout);
+const costs = await replacementCosts(Number(values.replacements));
+const churn = await measureChurn();
 const { fullKb, changesKb } = await measureCatchingUp();
 const large = measureLargeStore();
 const early = median(costs.slice(2, 2 + WINDOW));
@@ -146,6 +172,7 @@ report([
   row(`CPU time of replacement ${costs.length.toLocaleString("en-US")}`, "ms", late, "the 10th", early, {
     atMost: 1.5,
   }),
+  row("CPU time of the 10th replacement", "ms", early, "the last release", median(releasedCosts.slice(2)), AS_RELEASED),
   row("a write reaches all nodes", "ms", ours.spreadMs, "serf", serf.spreadMs, { atMost: 0.3 }),
   row("all nodes notice a killed node", "ms", ours.noticeMs, "serf", serf.noticeMs, { atMost: 0.5 }),
   row("CPU time per write and node, in a burst", "µs", ours.burstUs, "hypercore", hypercore.burstUs, {
@@ -153,6 +180,11 @@ report([
     limit: 1.1,
   }),
   row("the same in a batch", "µs", ours.batchUs, "hypercore's burst", hypercore.burstUs, { atMost: 0.8, limit: 1.1 }),
+  row("a burst, beside the last release", "µs", ours.burstUs, "the last release", released.burstUs, AS_RELEASED),
+  row("a batch, beside the last release", "µs", ours.batchUs, "the last release", released.batchUs, AS_RELEASED),
+  row("the heap after 100,000 deleted shared values", "MB", churn.lateMb, "after 20,000", churn.earlyMb, {
+    atMost: 1.25,
+  }),
   row("what a reader receives for each record", "bytes", ours.readBytes, "the record", ours.recordBytes, {
     atMost: 1.5,
   }),

@@ -2,6 +2,8 @@
 import { subscribe } from "node:diagnostics_channel";
 import { createRequire } from "node:module";
 import { connect, createServer } from "node:net";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 
 const settings = JSON.parse(process.env.MEMBER);
 const anything = { "~standard": { version: 1, vendor: "bench", validate: (value) => ({ value }) } };
@@ -18,9 +20,15 @@ function onWrite() {
 }
 
 async function openArctic() {
-  const { defineKind, openNode } = await import("../../packages/host/dist/index.js");
+  const { defineKind, openNode } = await import(`${settings.checkout ?? "../.."}/packages/host/dist/index.js`);
   const kinds = { services: defineKind("service", anything) };
-  const options = { kinds, secret: settings.secret, seeds: settings.seed ?? [], listen: { host: "127.0.0.1" } };
+  const options = {
+    kinds,
+    shared: { flags: anything },
+    secret: settings.secret,
+    seeds: settings.seed ?? [],
+    listen: { host: "127.0.0.1" },
+  };
   const node = await openNode({ ...options, name: settings.name });
   const atStart = node.services.list().length;
   let round = 0;
@@ -44,6 +52,19 @@ async function openArctic() {
     recordBytes: () => JSON.stringify(node.core.node.registry.live("app.service")[0]).length,
     change: (writes) =>
       node.services.batch(count(writes).map((at) => ({ type: "put", id: `${round}-${at}`, value: valueAt(-1) }))),
+    churn: async (writes) => {
+      round += 1;
+      for (const at of count(writes)) {
+        await node.flags.put(`${round}-${at}`, at);
+        await node.flags.delete(`${round}-${at}`);
+      }
+      await node.synced(120_000);
+    },
+    heapMb: () => {
+      setFlagsFromString("--expose-gc");
+      runInNewContext("gc")();
+      return process.memoryUsage().heapUsed / 1e6;
+    },
     disconnect: () => node.setOnline(false),
     reconnect: () => node.setOnline(true),
     received: () => atStart + received,
