@@ -4,7 +4,7 @@ import { root } from "./pinned-node.mjs";
 import { step } from "./progress.mjs";
 import { runOrFail } from "./run.mjs";
 
-export const LAST_RELEASE = "cd0da2aa";
+export const LAST_RELEASE = "f4f74415";
 
 /**
  * Takes `--from COMMIT` out of the arguments, and builds that commit, or `fallback`, below build/releases once.

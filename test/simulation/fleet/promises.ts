@@ -86,8 +86,16 @@ export class Promises {
       if (trouble === "paused") process.pausedUntilMs = pausedUntilMs;
       if (trouble === "silent") process.side = 1;
     }
-    const areSynced = await this.#startTogether(fleet.freeMachines().slice(0, this.#pick([1, 2, 3])), 200);
-    if (trouble === "none" && !areSynced) throw new Error("synced() is false in a healthy fleet");
+    // A store that has missed a change of the secret cannot open without a seed's answer.
+    const machines = fleet
+      .freeMachines()
+      .filter((one) => one > 0 || trouble === "none" || !this.counts.has("rotation"));
+    const areSynced = await this.#startTogether(machines.slice(0, this.#pick([1, 2, 3])), 200);
+    // With a wrong clock, a store holds the leases of former members until they lapse a second time.
+    const mayDiffer = fleet.running.some(
+      ({ hasStore, process }) => hasStore && process.computer.clockOffsetMs < -2_000,
+    );
+    if (trouble === "none" && !areSynced && !mayDiffer) throw new Error("synced() is false in a healthy fleet");
     if (!areSynced) await fleet.settle();
     for (const member of old) await this.#end(member, this.#pick(["leave", "close", "kill"]));
   }

@@ -54,6 +54,7 @@ export const REMOVAL_DELIVERY_MS = 2_000;
 /** Within this time, anti-entropy brings a record to the connected members that have missed or refused it. */
 const SPREADS_WITHIN_MS = 5_000;
 const LONGEST_HAND_OVER_MS = 120_000;
+const DIALLED_HEIRS = 4;
 
 /** Runs a core node on a store and a transport. */
 export class Engine {
@@ -221,12 +222,21 @@ export class Engine {
     const startedAt = clock.elapsedMs();
     let covered = this.#sinceWrite;
     let check = beginSyncCheck(this.node);
-    for (let until = startedAt + REMOVAL_DELIVERY_MS; clock.elapsedMs() < until && isGreeted(this); ) {
-      if (check.hasPassed()) {
-        if (covered === this.#sinceWrite) break;
+    // If all linked members are leaving, a member that they reach must take over.
+    const unlinked = this.node.peers.list().filter(({ link, reachedBy }) => link === undefined && reachedBy > 0);
+    let isDialling = false;
+    for (let until = startedAt + REMOVAL_DELIVERY_MS; clock.elapsedMs() < until; ) {
+      const hasPassed = check.hasPassed();
+      if (hasPassed && covered !== this.#sinceWrite) {
         covered = this.#sinceWrite;
         check = beginSyncCheck(this.node);
         continue;
+      }
+      if (hasPassed || !isGreeted(this)) {
+        if (unlinked.length === 0 || check.statuses().some(({ is_leaving }) => !is_leaving)) break;
+        for (const { peerId } of isDialling ? [] : unlinked.slice(0, DIALLED_HEIRS))
+          this.#driver.feed({ type: "path_works", peer: peerId });
+        isDialling = true;
       }
       this.#driver.feed({ type: "wake" });
       await sleep(POLL_MS);

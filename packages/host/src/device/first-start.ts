@@ -3,7 +3,7 @@
  * the outcome is known. A join that is interrupted at any point can therefore be repeated, although its invite works
  * only once.
  */
-import { type NodeFlags, recordKey } from "@arctic/core";
+import { type NodeFlags, recordKey, type SignedRecord } from "@arctic/core";
 import { unsavedError } from "../base/host-error.ts";
 import type { Invite } from "../membership/invite.ts";
 import type { NewProfile, Profile } from "../membership/profile.ts";
@@ -28,9 +28,13 @@ export function isJoinUnfinished(store: EntryStore): boolean {
   return store.get(UNFINISHED) !== undefined;
 }
 
+export function hasLeft(store: EntryStore): boolean {
+  return (store.get("flags") as NodeFlags | undefined)?.hasLeft === true;
+}
+
 /** Empties the store of a device that has left, so that it can join as a new device. Rejects with HostError. */
 export async function clearIfLeft(store: EntryStore): Promise<void> {
-  if ((store.get("flags") as NodeFlags | undefined)?.hasLeft !== true) return;
+  if (!hasLeft(store)) return;
   store.clear();
   await save(store);
 }
@@ -52,10 +56,18 @@ export function finishJoin(store: EntryStore): Promise<void> {
   return save(store);
 }
 
-/** Lets a device decide with the key of a later invite. Rejects with HostError. */
-export function changeKey(store: EntryStore, profile: Profile, { client, secret, records }: Invite): Promise<void> {
+/**
+ * Lets a device decide with the key of a later invite. Rejects with HostError.
+ * @param admissions the device's admission by that key, if it needs one
+ */
+export function changeKey(
+  store: EntryStore,
+  profile: Profile,
+  { client, secret, records }: Invite,
+  admissions: readonly SignedRecord[],
+): Promise<void> {
   store.set("profile", { ...profile, member: { clientId: client, secret }, invite: secret });
-  store.write({ records });
+  store.write({ records: [...records, ...admissions] });
   return save(store);
 }
 

@@ -14,11 +14,15 @@ import type { SeedSearch } from "./seeds.ts";
 /** The longest pause between two comparisons with members that have not caught up. */
 const RETRY_MS = 1_000;
 const POLL_MS = 100;
+const MANY_RECORDS = 100;
+const QUIET_MS = 2_500;
 
 export class CatchUp {
   readonly #search: SeedSearch;
   #stage: SyncStatus["catching_up"] = "searching";
   #isLeaving = false;
+  /** True once a comparison has shown this node's status to another node, which may be waiting for it. */
+  #isAwaited = false;
   #device: Device | undefined;
   #cancelPoll: (() => void) | undefined;
 
@@ -26,8 +30,9 @@ export class CatchUp {
     this.#search = search;
   }
 
-  /** What this node tells the members that compare their records with it. */
-  get status(): SyncStatus {
+  /** Returns what this node tells the other side of a comparison. */
+  showStatus(): SyncStatus {
+    this.#isAwaited = true;
     return { ...(this.#stage && { catching_up: this.#stage }), ...(this.#isLeaving && { is_leaving: true }) };
   }
 
@@ -47,10 +52,16 @@ export class CatchUp {
   reset(): void {
     const device = this.#device as Device;
     let check: { readonly node: Device["node"]; readonly hasPassed: () => boolean } | undefined;
+    let size = 0;
+    let quietMs = 0;
     const poll = () => {
       if (this.#stage === undefined) return;
       this.#cancelPoll = clock.after(POLL_MS, poll);
-      if (!isGreeted(device)) return;
+      // A comparison during the first transfer would request its records a second time.
+      const isQuiet = isGreeted(device) && device.node.registry.size <= size + MANY_RECORDS;
+      quietMs = isQuiet ? quietMs + POLL_MS : 0;
+      size = device.node.registry.size;
+      if (!isGreeted(device) || (quietMs < QUIET_MS && !this.#isAwaited)) return;
       if (check?.node !== device.node) check = { node: device.node, hasPassed: this.#begin(device) };
       if (!check.hasPassed()) device.engine.tryFeed({ type: "wake" });
     };

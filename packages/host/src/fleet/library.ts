@@ -1,7 +1,7 @@
 /** Turns the options for fleets into the way in which a device opens. */
 
-import type { ClusterNode, NodeOptions } from "@arctic/core";
-import { operatorKeyFrom } from "@arctic/core";
+import type { ClusterNode, NodeOptions, SignedRecord } from "@arctic/core";
+import { operatorKeyFrom, recordKey } from "@arctic/core";
 import { BUCKETS, createFleetNode, createFleetRegistry } from "@arctic/core/internal/fleet";
 import { clock, POLL_MS, sleep, within } from "../base/clock.ts";
 import type { Terms } from "../base/host-error.ts";
@@ -13,12 +13,12 @@ import type { HostOptions, HostWarning } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
 import type { RecordRules } from "../device/engine.ts";
 import { isGreeted } from "../device/engine.ts";
-import { changeKey, storedProfile } from "../device/first-start.ts";
+import { changeKey, hasLeft, isJoinUnfinished, storedProfile } from "../device/first-start.ts";
 import type { Joining, Library } from "../device/open-device.ts";
 import type { Platform } from "../device/platform.ts";
 import { warnerOf } from "../device/warnings.ts";
 import type { Invite } from "../membership/invite.ts";
-import type { Profile } from "../membership/profile.ts";
+import { identityOf, type Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import type { SeedAnswer } from "../transport/question.ts";
 import { CatchUp } from "./catch-up.ts";
@@ -121,7 +121,7 @@ export class FleetLibrary implements Library {
     await inSlices(new Array(BUCKETS).keys(), (bucket) => registry.digest("others").hashOf(bucket));
     // After a failure of the store, the next node loads the records by itself.
     const loaded = [registry];
-    const syncStatus = () => this.catchUp.status;
+    const syncStatus = () => this.catchUp.showStatus();
     return (options) => createFleetNode({ ...options, confirmsWith, syncStatus, registry: loaded.pop() });
   }
 
@@ -197,12 +197,27 @@ export class FleetLibrary implements Library {
     }
     this.#use(invites);
     const newest = invites[0] as Invite;
+    const isMember = stored !== undefined && holdsSecret(stored) && !hasLeft(store) && !isJoinUnfinished(store);
+    if (isMember && answer === undefined && stored.cluster !== newest.cluster)
+      throw new HostError(
+        "store_in_use",
+        "the store knows only another secret, and no member has answered at the seeds: pass secret: [new, old], start a member first, or use a new store",
+      );
     if (!isOfFirstSecret(newest) && (stored ?? newest).cluster === newest.cluster) {
       store.set(STORED_INVITES, invites);
-      if (stored !== undefined && holdsSecret(stored)) await changeKey(store, stored, newest);
+      if (stored !== undefined && holdsSecret(stored))
+        await changeKey(store, stored, newest, readmissions(crypto, store, stored, newest));
     }
     return answer !== undefined;
   }
+}
+
+/** A fleet that has lost its memory refuses an admission by a withdrawn secret, so a lasting node admits itself again. */
+function readmissions(crypto: Platform["crypto"], store: EntryStore, stored: Profile, invite: Invite): SignedRecord[] {
+  const { peerId } = stored.device;
+  const isEphemeral = store.hasRecord(recordKey({ kind: "lease", owner: peerId, id: peerId }));
+  if (isEphemeral || stored.member.secret === invite.secret) return [];
+  return sharedProfile(crypto, clock.now(), invite, undefined, identityOf(crypto, stored)).records.slice(-1);
 }
 
 function forgottenAfterMs(option: NonNullable<FleetOptions["ephemeral"]>): number | undefined {
