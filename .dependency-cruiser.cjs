@@ -112,7 +112,7 @@ module.exports = {
     {
       name: "cli-speaks-to-the-api",
       comment:
-        "The CLI and the dashboard use the typed client, the planner and core, never the agent or the data plane.",
+        "The CLI and the dashboard use the typed client, the control plane and core, never the agent or the data plane.",
       severity: "error",
       from: { path: "^packages/(cli|dashboard)/src" },
       to: { path: "^packages/(agent|dataplane)" },

@@ -3,7 +3,7 @@
  * `arctic status`.
  */
 
-import type { ProblemKind } from "@arctic/planner";
+import type { ProblemKind } from "@arctic/controlplane";
 import { stringify } from "yaml";
 
 interface Alert {

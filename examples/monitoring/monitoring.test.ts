@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { CATALOG } from "@arctic/planner";
+import { CATALOG } from "@arctic/controlplane";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { startChild } from "@arctic/testkit/hosts/world.ts";

@@ -25,9 +25,9 @@ export default defineConfig(() => {
         internal: "src/compat/internal-exports.ts",
       },
       format: "esm",
-      // The planner is not published, so the agent contains the parts that it exports.
-      noExternal: ["@arctic/planner"],
-      dts: { compilerOptions: { paths: { "@arctic/planner": ["../planner/dist/index.d.ts"] } } },
+      // The control plane is not published, so the agent contains the parts that it exports.
+      noExternal: ["@arctic/controlplane"],
+      dts: { compilerOptions: { paths: { "@arctic/controlplane": ["../controlplane/dist/index.d.ts"] } } },
       sourcemap: true,
     },
     {

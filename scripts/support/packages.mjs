@@ -12,10 +12,10 @@ const packages = [
   { name: "team", on: ["core", "host"] },
   { name: "dataplane", on: ["core"] },
   { name: "client", on: ["core"] },
-  { name: "planner", on: ["core", "client", "dataplane"] },
-  { name: "dashboard", on: ["client", "planner"] },
-  { name: "agent", on: ["core", "client", "dataplane", "planner", "dashboard"] },
-  { name: "cli", on: ["core", "client", "planner"] },
+  { name: "controlplane", on: ["core", "client", "dataplane"] },
+  { name: "dashboard", on: ["client", "controlplane"] },
+  { name: "agent", on: ["core", "client", "dataplane", "controlplane", "dashboard"] },
+  { name: "cli", on: ["core", "client", "controlplane"] },
 ];
 export const packageNames = packages.map(({ name }) => name);
 

@@ -77,7 +77,7 @@ describe("restricted APIs", () => {
   });
 });
 
-const PACKAGES = ["core", "host", "team", "client", "planner", "agent", "dataplane", "cli"];
+const PACKAGES = ["core", "host", "team", "client", "controlplane", "agent", "dataplane", "cli"];
 
 /** Returns the package's source files that match the pattern outside comments, as paths relative to the root. */
 function filesUsing(name: string, pattern: RegExp): string[] {

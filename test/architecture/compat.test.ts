@@ -7,7 +7,7 @@ import ts from "typescript";
 import { describe, expect, it } from "vitest";
 
 const ROOT = join(import.meta.dirname, "../..");
-const PACKAGES = ["core", "host", "team", "dataplane", "client", "planner", "agent", "cli", "dashboard"];
+const PACKAGES = ["core", "host", "team", "dataplane", "client", "controlplane", "agent", "cli", "dashboard"];
 
 /** Database migrations stay with their store. */
 const MIGRATIONS = /\/migrations\.ts$/;

@@ -3,7 +3,7 @@
  * A procedure may be interrupted at any of its messages, and is repeated after it has finished.
  */
 import { rmSync } from "node:fs";
-import { isEnded } from "@arctic/planner";
+import { isEnded } from "@arctic/controlplane";
 import type { Random } from "@arctic/testkit/base/random.ts";
 import type { PeerId } from "../../packages/core/src/index.ts";
 import { CARETAKER, type Cluster, HOSTS_ONLY, LICENSE_KEY } from "./cluster.ts";

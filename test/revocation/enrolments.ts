@@ -3,7 +3,7 @@ import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
-import { isEnded } from "@arctic/planner";
+import { isEnded } from "@arctic/controlplane";
 import type { Random } from "@arctic/testkit/base/random.ts";
 import { Sessions } from "../../packages/agent/src/sign-in/page/sessions.ts";
 import { enrolledNameOf } from "../../packages/core/src/internal.ts";

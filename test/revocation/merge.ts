@@ -1,5 +1,5 @@
 /** The last step of some histories: an operator at any site merges the cluster into an older one. */
-import { isEnded } from "@arctic/planner";
+import { isEnded } from "@arctic/controlplane";
 import type { Random } from "@arctic/testkit/base/random.ts";
 import type { KnownCluster } from "../../packages/cli/src/config/config.ts";
 import { readConfig, writeConfig } from "../../packages/cli/src/config/config-file.ts";

@@ -1,4 +1,4 @@
-import { createDeviceKeys, wireguardKeyText } from "@arctic/planner";
+import { createDeviceKeys, wireguardKeyText } from "@arctic/controlplane";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";

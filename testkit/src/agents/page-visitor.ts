@@ -1,5 +1,5 @@
 import type { PageFile, PageRefusal, PageSession } from "@arctic/client/internal";
-import { createDeviceKeys } from "@arctic/planner";
+import { createDeviceKeys } from "@arctic/controlplane";
 
 export interface VisitedPage {
   /** The gateway's `url` in the delegation. */

@@ -1,8 +1,8 @@
 /** A program on the gateway's host that runs the provider, and plays one person at the page. It answers each JSON line on its input. */
 
 import { createInterface } from "node:readline";
+import { createDeviceKeys, deviceFile } from "@arctic/controlplane";
 import { enrolledNameOf, personIdOf } from "@arctic/core/internal";
-import { createDeviceKeys, deviceFile } from "@arctic/planner";
 import { until } from "../agents/agents.ts";
 import { PageVisitor } from "../agents/page-visitor.ts";
 import { startIdentityProvider } from "./identity-provider.ts";

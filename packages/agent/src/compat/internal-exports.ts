@@ -15,7 +15,6 @@ export {
   sharedTicketText,
   withExplicitRemovals,
 } from "@arctic/client/internal";
-export { isEnrolledName } from "@arctic/core/internal";
 export {
   changeOfStep,
   clientAddresses,
@@ -33,4 +32,5 @@ export {
   stepsOf,
   traceToName,
   withReplacementsJoined,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
+export { isEnrolledName } from "@arctic/core/internal";

@@ -2,6 +2,8 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { ClusterDomain, Device, Network, Rule } from "@arctic/client/schema";
+import type { Configuration } from "@arctic/controlplane";
+import { apply, type ClusterView, effects, type Step, subjectsIn, withMembers } from "@arctic/controlplane";
 import type {
   AccessDifference,
   ForwardedDomain,
@@ -9,8 +11,6 @@ import type {
   Network as NetworkValue,
   Rule as RuleValue,
 } from "@arctic/core/access";
-import type { Configuration } from "@arctic/planner";
-import { apply, type ClusterView, effects, type Step, subjectsIn, withMembers } from "@arctic/planner";
 
 /** A change to one network, rule, server or domain. An item that is replaced without a new value is deleted. */
 interface Edit {

@@ -4,9 +4,9 @@
  */
 
 import { faults } from "@arctic/client/schema";
+import { withDetail, withDetailOnly } from "@arctic/controlplane";
 import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { withDetail, withDetailOnly } from "@arctic/planner";
 import * as z from "zod";
 
 export const STATE_REPORT = "app.states";

@@ -1,7 +1,7 @@
+import { faultsOfDomain, forwardingRules } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import { Access, accessDifference, networksOfDevice } from "@arctic/core/access";
 import { parseAddress } from "@arctic/core/cidr";
-import { faultsOfDomain, forwardingRules } from "@arctic/planner";
 import { describe, expect, test } from "vitest";
 import { planResolver } from "../../src/gateway/names/plan-resolver.ts";
 import { planFromAccess } from "../../src/gateway/network/plan-from-access.ts";

@@ -1,7 +1,7 @@
 /** Sends the steps of a plan that change networks, devices and rules as one change set. */
 
 import type { Client } from "@arctic/client";
-import { changesOf, type Step } from "@arctic/planner";
+import { changesOf, type Step } from "@arctic/controlplane";
 import { sendAlone, takesChangeSets } from "../compat/single-changes.ts";
 
 /**

@@ -1,8 +1,8 @@
 /** Changes to networks and rules that several commands share. */
 import type { Client, Network, Rule, RuleInput } from "@arctic/client";
+import { forbiddenRangeText } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import { Access, isMappable, MOST, readName } from "@arctic/core/access";
-import { forbiddenRangeText } from "@arctic/planner";
 import { explainNoBypass } from "../compat/old-agents.ts";
 import { EXIT, Failure, usageFailure, valueFrom } from "../host/failure.ts";
 import { freeName, nameFrom, networkFieldsFrom } from "./flags.ts";

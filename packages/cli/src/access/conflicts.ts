@@ -1,5 +1,5 @@
 import type { Conflict } from "@arctic/client";
-import { conflictText } from "@arctic/planner";
+import { conflictText } from "@arctic/controlplane";
 import { oneLine } from "../view/table.ts";
 
 /** Describes a conflict between edits, with one line for each version. */

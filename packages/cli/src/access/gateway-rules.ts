@@ -1,8 +1,8 @@
 /** Moves the rules that open a replaced gateway to its heir. A rule follows a host, and not the host's name. */
 import type { Client, PeerId, PolicyChange } from "@arctic/client";
+import { dnsNameOf } from "@arctic/controlplane";
 import { gatewaySelector, withNames } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS, selectorOfFormer, selectorOfPeer } from "@arctic/core/internal";
-import { dnsNameOf } from "@arctic/planner";
 import { say } from "../view/output.ts";
 import { unlessUnavailable } from "./observe.ts";
 

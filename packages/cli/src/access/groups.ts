@@ -1,8 +1,8 @@
 /** Lists the groups that operators have named. Pure. */
 
+import type { State } from "@arctic/controlplane";
+import { groupsIn, itemsOf } from "@arctic/controlplane";
 import { SIGNING_IN_GROUP } from "@arctic/core/access";
-import type { State } from "@arctic/planner";
-import { groupsIn, itemsOf } from "@arctic/planner";
 
 export function groupsWithMembers(state: State) {
   const members = [...itemsOf(state, "network"), ...itemsOf(state, "device")];

@@ -13,8 +13,8 @@ import {
   type Rule,
   type Server,
 } from "@arctic/client";
-import type { PolicyLists } from "@arctic/planner";
-import { blocksOf, type State, stateOf } from "@arctic/planner";
+import type { PolicyLists } from "@arctic/controlplane";
+import { blocksOf, type State, stateOf } from "@arctic/controlplane";
 import { takesChangeSets, takesRenames } from "../compat/single-changes.ts";
 
 export interface ObservedAccess extends PolicyLists {

@@ -2,8 +2,8 @@
 
 import type { ChangeEffects, Client, PolicyChange } from "@arctic/client";
 import { isUnknownRoute } from "@arctic/client/portable";
+import { apply, effects, effectWarnings, resourceOf, stepsOfChanges } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
-import { apply, effects, effectWarnings, resourceOf, stepsOfChanges } from "@arctic/planner";
 import * as Flags from "@oclif/core/flags";
 import { oneLine } from "../view/table.ts";
 import { observeAccess, observedState } from "./observe.ts";

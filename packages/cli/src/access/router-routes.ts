@@ -1,7 +1,7 @@
 /** The routes that a LAN's router needs if the gateway stands beside it. */
 
 import type { Client, Network } from "@arctic/client";
-import { accessIn, DEVICE_RANGE, masqueradeOffer, routerDestinations } from "@arctic/planner";
+import { accessIn, DEVICE_RANGE, masqueradeOffer, routerDestinations } from "@arctic/controlplane";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 import { observeAccess, observedState, unlessUnavailable } from "./observe.ts";

@@ -1,7 +1,7 @@
 import type { Client, Network, Peer, Rule } from "@arctic/client";
+import { CATALOG, networkState } from "@arctic/controlplane";
 import { isSuspended } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
-import { CATALOG, networkState } from "@arctic/planner";
 import type { Color, Paint } from "../view/color.ts";
 import { timeText } from "../view/format.ts";
 import { say } from "../view/output.ts";

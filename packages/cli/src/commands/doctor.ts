@@ -1,6 +1,6 @@
 import type { Device, Network } from "@arctic/client";
 import { capabilitiesOfPeer } from "@arctic/client/portable";
-import { type ClusterProblem, onlyBareAddress, problemsOf, shortNames } from "@arctic/planner";
+import { type ClusterProblem, onlyBareAddress, problemsOf, shortNames } from "@arctic/controlplane";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";

@@ -1,5 +1,5 @@
 import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/client";
-import { isAgent } from "@arctic/planner";
+import { isAgent } from "@arctic/controlplane";
 import * as Flags from "@oclif/core/flags";
 import { type Config, currentCluster, endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";

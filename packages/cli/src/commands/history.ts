@@ -1,5 +1,5 @@
 import type { Change, Conflict } from "@arctic/client";
-import { entriesOf, type HistoryEntry } from "@arctic/planner";
+import { entriesOf, type HistoryEntry } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { conflictLines } from "../access/conflicts.ts";

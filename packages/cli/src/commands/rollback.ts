@@ -12,7 +12,7 @@ import {
   type RollbackPoint,
   rollbackPlan,
   withGrantMark,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { effectLines, effectsOf, planEffectLines } from "../access/preview.ts";

@@ -1,5 +1,5 @@
 import type { Overview } from "@arctic/client";
-import { siteState } from "@arctic/planner";
+import { siteState } from "@arctic/controlplane";
 import * as Flags from "@oclif/core/flags";
 import { readOverview } from "../diagnosis/read-states.ts";
 import { watch, watchFlags } from "../flags/watch-flags.ts";

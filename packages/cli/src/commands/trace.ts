@@ -8,8 +8,6 @@ import {
   type Trace as TraceReply,
   type TraceRequest,
 } from "@arctic/client";
-import type { PeerId, ServiceId } from "@arctic/core";
-import { networksOfDevice, readAddressOrName } from "@arctic/core/access";
 import {
   atSessionGateway,
   clientAddresses,
@@ -18,7 +16,9 @@ import {
   gatewayFor,
   stepsOf,
   traceToName,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
+import type { PeerId, ServiceId } from "@arctic/core";
+import { networksOfDevice, readAddressOrName } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { unlessUnavailable } from "../access/observe.ts";

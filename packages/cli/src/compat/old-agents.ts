@@ -9,7 +9,7 @@ import {
   type Service,
 } from "@arctic/client";
 import { isUnknownRoute } from "@arctic/client/portable";
-import { isUnknownField } from "@arctic/planner";
+import { isUnknownField } from "@arctic/controlplane";
 import { EXIT, Failure } from "../host/failure.ts";
 
 /** Throws a Failure for an agent before 0.6. Throws all other errors unchanged. */

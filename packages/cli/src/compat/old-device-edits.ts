@@ -1,8 +1,8 @@
 /** Serves agents of 0.4 to 0.6, which store no suspensions, and do not check the new name of a device. */
 
 import type { AccessStatus, Rule } from "@arctic/client";
+import { rulesNamingDevice } from "@arctic/controlplane";
 import { SUSPENDED_EXPIRY } from "@arctic/core/access";
-import { rulesNamingDevice } from "@arctic/planner";
 import { EXIT, Failure } from "../host/failure.ts";
 import { takesChangeSets } from "./single-changes.ts";
 

@@ -1,9 +1,9 @@
 /** Turns a plan's access steps into a change set, and lets the agent validate it before anything changes. */
 
 import { ApiError } from "@arctic/client";
+import { changesOf, groupsIn, type Step, withPeersMapped } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import { isId } from "@arctic/core";
-import { changesOf, groupsIn, type Step, withPeersMapped } from "@arctic/planner";
 import { observedState } from "../access/observe.ts";
 import { namesUnknownTo, requireNoExpiry } from "../compat/unknown-fields.ts";
 import { Failure } from "../host/failure.ts";

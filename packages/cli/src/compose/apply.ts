@@ -1,7 +1,7 @@
 import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/client";
+import { titleOf } from "@arctic/controlplane";
 import type { License } from "@arctic/core";
 import { SUSPENDED_EXPIRY } from "@arctic/core/access";
-import { titleOf } from "@arctic/planner";
 import { applyTogether } from "../access/change-set.ts";
 import { observeAccess } from "../access/observe.ts";
 import { asOldAgentSees } from "../compat/unknown-fields.ts";

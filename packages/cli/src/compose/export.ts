@@ -1,5 +1,5 @@
 import type { Peer, Service } from "@arctic/client";
-import { isAgent } from "@arctic/planner";
+import { isAgent } from "@arctic/controlplane";
 import type { ObservedAccess } from "../access/observe.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { byName, exportedAccess } from "./policy/export.ts";

@@ -1,6 +1,6 @@
 import type { CreateService, Peer, RouteInput, Service, UndoneChange, UpdatePeer, UpdateService } from "@arctic/client";
+import { peerGrants, peersIn, serviceGrants } from "@arctic/controlplane";
 import { hostPortReader } from "@arctic/core/readers";
-import { peerGrants, peersIn, serviceGrants } from "@arctic/planner";
 import type { ObservedAccess } from "../access/observe.ts";
 import { noInterfaceParent } from "../compat/old-agents.ts";
 import { type AccessPlan, type AccessStep, planAccess } from "./policy/plan.ts";

@@ -10,7 +10,7 @@ import {
   TlsMismatchError,
   type Trust,
 } from "@arctic/client";
-import { isAgent } from "@arctic/planner";
+import { isAgent } from "@arctic/controlplane";
 import { observeAccess } from "../access/observe.ts";
 import { takesChangeSets } from "../compat/single-changes.ts";
 import { withoutDescriptions } from "../compat/unknown-fields.ts";

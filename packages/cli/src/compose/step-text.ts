@@ -1,4 +1,4 @@
-import { type StepDetails, withGrantMark } from "@arctic/planner";
+import { type StepDetails, withGrantMark } from "@arctic/controlplane";
 import { planEffectLines } from "../access/preview.ts";
 import { oneLine } from "../view/table.ts";
 import type { Plan, Step } from "./plan.ts";

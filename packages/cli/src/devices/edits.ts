@@ -1,7 +1,7 @@
 /** Changes to an existing device that need more than its own record. */
 
 import type { Client, Device, DeviceInput, PolicyChange } from "@arctic/client";
-import { deviceRenaming } from "@arctic/planner";
+import { deviceRenaming } from "@arctic/controlplane";
 import { pickNamed } from "../access/changes.ts";
 import { requireRenamable } from "../compat/old-device-edits.ts";
 import { EXIT, Failure } from "../host/failure.ts";

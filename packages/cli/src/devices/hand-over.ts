@@ -2,7 +2,7 @@
 import { existsSync, rmSync } from "node:fs";
 import { basename } from "node:path";
 import type { DeviceWithTunnel } from "@arctic/client";
-import { deviceFile, deviceFileName, isUsableFileName, reachText } from "@arctic/planner";
+import { deviceFile, deviceFileName, isUsableFileName, reachText } from "@arctic/controlplane";
 import { checksFileOf } from "../compat/old-agents.ts";
 import { environmentOf } from "../host/environment.ts";
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";

@@ -1,6 +1,6 @@
 /** Handles the devices that are affected when a credential is revoked. */
 import type { Client, Device, RevokedKey } from "@arctic/client";
-import { wireguardKeyText } from "@arctic/planner";
+import { wireguardKeyText } from "@arctic/controlplane";
 import { unlessUnavailable } from "../access/observe.ts";
 import { keyAuthorsOf } from "../compat/old-agents.ts";
 import { messageOf } from "../host/failure.ts";

@@ -1,5 +1,5 @@
 import { ApiError, type Client, ConnectionError, type Peer } from "@arctic/client";
-import { isAgent } from "@arctic/planner";
+import { isAgent } from "@arctic/controlplane";
 
 /**
  * A member's answer, or the reason why there is none. `needsOperator` is true if the member answers only requests

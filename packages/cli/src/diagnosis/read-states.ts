@@ -4,8 +4,8 @@
  */
 import { type AccessMatrix, ApiError, type Client, type Overview } from "@arctic/client";
 import { isUnknownRoute } from "@arctic/client/portable";
+import { accessMatrixOf, accessOf, overviewOf } from "@arctic/controlplane";
 import { readNetwork } from "@arctic/core/readers";
-import { accessMatrixOf, accessOf, overviewOf } from "@arctic/planner";
 import { searchesByAddress } from "../compat/single-changes.ts";
 import { readCluster } from "../history/configuration.ts";
 

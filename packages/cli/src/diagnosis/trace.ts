@@ -1,8 +1,8 @@
 import { isIP } from "node:net";
 import type { Client, Device, Network, Peer, Trace, TraceRequest } from "@arctic/client";
+import { hostIn } from "@arctic/controlplane";
 import { formatPorts, hasPorts, PROTOCOLS, parsePorts, readAddressOrName, readPorts } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
-import { hostIn } from "@arctic/planner";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 import { isEnded, withName } from "../session/pick.ts";
 
@@ -160,4 +160,4 @@ const notADestination = (text: string) =>
     "Write ADDRESS or ADDRESS:PORT, such as 10.71.3.5:443 or [fd71:3::5]:443, or a name, such as wiki:443.",
   );
 
-export { joinHops } from "@arctic/planner";
+export { joinHops } from "@arctic/controlplane";

@@ -2,8 +2,8 @@
 
 import { ApiError, type Change, type Client, ConnectionError, type History, type Peer } from "@arctic/client";
 import { isUnknownQuery } from "@arctic/client/internal";
-import type { ClusterView, Configuration, HistoryReader } from "@arctic/planner";
-import { withMembers } from "@arctic/planner";
+import type { ClusterView, Configuration, HistoryReader } from "@arctic/controlplane";
+import { withMembers } from "@arctic/controlplane";
 import { type ObservedAccess, observedState, readPolicy, unlessUnavailable } from "../access/observe.ts";
 import { explainNoHistory } from "../compat/old-agents.ts";
 import { EXIT, Failure } from "../host/failure.ts";

@@ -1,6 +1,5 @@
 import type { Change } from "@arctic/client";
 import type { Settings } from "@arctic/client/portable";
-import type { PeerId } from "@arctic/core";
 import {
   type Configuration,
   delegationFrom,
@@ -15,7 +14,8 @@ import {
   subjectAfter,
   successorOf,
   withPeersMapped,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
+import type { PeerId } from "@arctic/core";
 
 /**
  * The configuration that is lost when a peer is revoked: its own settings, and the services that have it as their

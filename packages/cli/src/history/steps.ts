@@ -9,7 +9,7 @@ import {
   type UpdatePeer,
   type UpdateService,
 } from "@arctic/client";
-import { isPolicyStep, requestOf, type Step, stepText } from "@arctic/planner";
+import { isPolicyStep, requestOf, type Step, stepText } from "@arctic/controlplane";
 import { applyTogether } from "../access/change-set.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";

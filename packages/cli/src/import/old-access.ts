@@ -1,11 +1,11 @@
 /** The commands that give imported clients the access that their server gave them. Each runs as it is printed. Pure. */
 
 import type { Network } from "@arctic/client";
+import { dnsNameOf } from "@arctic/controlplane";
 import { ALL, gatewaySelector } from "@arctic/core/access";
 import { type Cidr, formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
 import { NOT_PUBLIC } from "@arctic/core/internal";
 import { contains, overlaps } from "@arctic/core/match";
-import { dnsNameOf } from "@arctic/planner";
 import { freeName } from "../access/flags.ts";
 import type { ImportTarget } from "./server-plan.ts";
 

@@ -1,12 +1,12 @@
 /** Turns a WireGuard server's clients into a change set, and says what is left out. Pure. */
 
 import type { Network, Peer, PolicyChange } from "@arctic/client";
+import { shortNames } from "@arctic/controlplane";
 import { ALL, lanNameOf } from "@arctic/core/access";
 import type { Cidr } from "@arctic/core/cidr";
 import { formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
 import { isClientIpv6, nameLike } from "@arctic/core/internal";
 import { contains, overlaps } from "@arctic/core/match";
-import { shortNames } from "@arctic/planner";
 import { nameFrom } from "../access/flags.ts";
 import type { ObservedAccess } from "../access/observe.ts";
 import { hostNetworkName } from "../access/own-address.ts";

@@ -1,16 +1,7 @@
 /** Plans the change set that carries the younger cluster's configuration into the older cluster. Pure. */
 
 import type { Device, DeviceSettings, PeerId, PolicyChange, Rule } from "@arctic/client";
-import {
-  type Access,
-  ALL,
-  DEFAULT_CLUSTER_DOMAIN,
-  DEFAULT_DEVICE_MTU,
-  DEVICE_RESOLVER_ADDRESS,
-  MOST,
-} from "@arctic/core/access";
-import { answersItself, OWN_NAMES } from "@arctic/core/internal";
-import type { ItemByType } from "@arctic/planner";
+import type { ItemByType } from "@arctic/controlplane";
 import {
   accessIn,
   apply,
@@ -27,7 +18,16 @@ import {
   subjectOf,
   subjectsIn,
   titleOf,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
+import {
+  type Access,
+  ALL,
+  DEFAULT_CLUSTER_DOMAIN,
+  DEFAULT_DEVICE_MTU,
+  DEVICE_RESOLVER_ADDRESS,
+  MOST,
+} from "@arctic/core/access";
+import { answersItself, OWN_NAMES } from "@arctic/core/internal";
 import { observedState } from "../access/observe.ts";
 import type { Side } from "./side.ts";
 

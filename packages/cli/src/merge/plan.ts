@@ -2,7 +2,7 @@
 
 import type { ChangeEffects } from "@arctic/client";
 import { ApiError, MAX_DIALLED, type MemberAddress, type Peer, type Service, type UndoneChange } from "@arctic/client";
-import { isAgent } from "@arctic/planner";
+import { isAgent } from "@arctic/controlplane";
 import { EXIT, Failure } from "../host/failure.ts";
 import type { RootKey } from "../license/root-key.ts";
 import { isPeerDown } from "../session/pick.ts";

@@ -2,8 +2,8 @@
 
 import type { DeviceSettings } from "@arctic/client";
 import { type Client, ConnectionError, TlsMismatchError } from "@arctic/client";
+import { isEnded } from "@arctic/controlplane";
 import type { ClusterId } from "@arctic/core";
-import { isEnded } from "@arctic/planner";
 import { readPolicy } from "../access/observe.ts";
 import { takesChangeSets } from "../compat/single-changes.ts";
 import { type Config, endpointsOf, type KnownCluster } from "../config/config.ts";

@@ -1,8 +1,8 @@
 /** Reads the names and addresses that people type into the commands for names and rules. */
 import { type Client, type RuleInput, serverInputSchema } from "@arctic/client";
+import { selectorShortener } from "@arctic/controlplane";
 import { parseCidr } from "@arctic/core/cidr";
 import { DNS_LIMITS, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
-import { selectorShortener } from "@arctic/planner";
 import { listFlag } from "../access/flags.ts";
 import { unlessUnavailable } from "../access/observe.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";

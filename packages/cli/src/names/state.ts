@@ -1,7 +1,7 @@
 /** Reads what the commands for names need to know, and reports the effects of their changes. */
 import type { Client, ClusterDomain, Device, Domain, Server } from "@arctic/client";
-import type { PolicyLists } from "@arctic/planner";
-import { CATALOG } from "@arctic/planner";
+import type { PolicyLists } from "@arctic/controlplane";
+import { CATALOG } from "@arctic/controlplane";
 import { explainNoNames } from "../compat/old-agents.ts";
 import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";

@@ -1,5 +1,5 @@
 import { ApiError, ConnectionError, TlsMismatchError } from "@arctic/client";
-import { isUnknownField } from "@arctic/planner";
+import { isUnknownField } from "@arctic/controlplane";
 import { EXIT, Failure } from "../host/failure.ts";
 
 /** Turns an error of the API client into a Failure. Returns other errors unchanged. */

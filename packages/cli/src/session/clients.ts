@@ -9,8 +9,8 @@ import {
   parseEndpoint,
   type Trust,
 } from "@arctic/client";
+import { createBatch } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
-import { createBatch } from "@arctic/planner";
 import { fingerprintsOf, type KnownCluster } from "../config/config.ts";
 
 /** The API clients of the running command. */

@@ -3,7 +3,7 @@
  * results before and after.
  */
 import type { Client, Device } from "@arctic/client";
-import { outdatedFileText, shortNames } from "@arctic/planner";
+import { outdatedFileText, shortNames } from "@arctic/controlplane";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 

@@ -1,7 +1,7 @@
 /** Tells the operator what an irreversible command costs, before the command asks for a confirmation. */
 
 import { ApiError, type Client, type Peer } from "@arctic/client";
-import { isEnded, type Losses, lossesWithout, shortNames } from "@arctic/planner";
+import { isEnded, type Losses, lossesWithout, shortNames } from "@arctic/controlplane";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 import { namesText } from "./file-watch.ts";

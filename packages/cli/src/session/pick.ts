@@ -1,5 +1,5 @@
 import { ApiError, type Client, type Credential, type Peer, type Route, type Service } from "@arctic/client";
-import { isEnded } from "@arctic/planner";
+import { isEnded } from "@arctic/controlplane";
 import { EXIT, Failure } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 

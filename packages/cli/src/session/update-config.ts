@@ -1,5 +1,5 @@
 import type { Peer } from "@arctic/client";
-import { isAgent } from "@arctic/planner";
+import { isAgent } from "@arctic/controlplane";
 import {
   type Config,
   type KnownClient,

@@ -1,6 +1,6 @@
 import type { Client, Redeemed } from "@arctic/client";
 import { type IssuedTicket, prepareTicket } from "@arctic/client/portable";
-import { isPublicAddress, publicStandIn } from "@arctic/planner";
+import { isPublicAddress, publicStandIn } from "@arctic/controlplane";
 import { explainNoSharedTickets } from "../compat/old-agents.ts";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";

@@ -4,6 +4,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Client } from "@arctic/client";
 import { createSecret } from "@arctic/client";
 import type { HandOver, SuccessionClaim } from "@arctic/client/schema";
+import { isAgent, reasonForReplacing } from "@arctic/controlplane";
 import type { ClientId, ClusterId, Identity, License, OperatorKey, PeerId } from "@arctic/core";
 import {
   admitPeer,
@@ -15,7 +16,6 @@ import {
   rfc3339FromMs,
 } from "@arctic/core";
 import { predecessorsAfter, signObject, withKept } from "@arctic/core/internal";
-import { isAgent, reasonForReplacing } from "@arctic/planner";
 import { unlessUnavailable } from "../access/observe.ts";
 import type { KnownCluster } from "../config/config.ts";
 import { currentCluster, withCluster } from "../config/config.ts";

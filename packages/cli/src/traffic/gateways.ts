@@ -1,6 +1,6 @@
 import type { Client, Peer } from "@arctic/client";
 import { createGatewayPoll, type GatewayPoll } from "@arctic/client/portable";
-import { isAgent } from "@arctic/planner";
+import { isAgent } from "@arctic/controlplane";
 import { pickPeer } from "../session/pick.ts";
 
 /** Limits concurrent requests, because a single agent relays them all and keeps 200 client connections open. */

@@ -1,4 +1,4 @@
-import { type LinkEvent, type LinkSurvey, linkEventsOf, type SurveyedLink, secondsText } from "@arctic/planner";
+import { type LinkEvent, type LinkSurvey, linkEventsOf, type SurveyedLink, secondsText } from "@arctic/controlplane";
 import type { Paint } from "./color.ts";
 import { countText, timeText } from "./format.ts";
 import { millisText } from "./status.ts";

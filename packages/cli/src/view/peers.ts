@@ -1,5 +1,5 @@
 import type { Peer, Report } from "@arctic/client";
-import { pathText } from "@arctic/planner";
+import { pathText } from "@arctic/controlplane";
 import { colorOfState, type Paint } from "./color.ts";
 import { agoText, bytesText } from "./format.ts";
 import { fields, table } from "./table.ts";

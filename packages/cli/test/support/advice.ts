@@ -19,7 +19,7 @@ export interface Text {
 /** Returns each text that contains the word `arctic`, except for the commands' examples. */
 export function textsWithCommands(): Text[] {
   const read = (file: string) => readFileSync(join(ROOT, file), "utf8");
-  const sources = globSync("packages/{core,client,planner,agent,dataplane,cli,dashboard}/src/**/*.{ts,tsx}", {
+  const sources = globSync("packages/{core,client,controlplane,agent,dataplane,cli,dashboard}/src/**/*.{ts,tsx}", {
     cwd: ROOT,
   });
   const alerts = globSync("examples/monitoring/*.yaml", { cwd: ROOT }).flatMap((file) =>

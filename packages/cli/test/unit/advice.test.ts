@@ -33,7 +33,7 @@ test("every example of --help parses", async () => {
 
 test("every command in a message, a remedy, the dashboard or an alert parses", async () => {
   const texts = textsWithCommands();
-  for (const area of ["core/", "planner/src/problems/", "cli/", "dashboard/", "alerts.yaml"])
+  for (const area of ["core/", "controlplane/src/problems/", "cli/", "dashboard/", "alerts.yaml"])
     expect(
       texts.some(({ place }) => place.includes(area)),
       area,

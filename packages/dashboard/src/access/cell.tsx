@@ -1,7 +1,7 @@
 /** Explains one cell of the matrix: its rules and services, and the named servers that the rules reach. */
 import type { AccessMatrix, Rule, Server } from "@arctic/client";
+import { accessOf } from "@arctic/controlplane";
 import { overlaps } from "@arctic/core/access";
-import { accessOf } from "@arctic/planner";
 import { useMemo } from "preact/hooks";
 import { List } from "../parts/list.tsx";
 import { hasScope } from "../state/rights.ts";

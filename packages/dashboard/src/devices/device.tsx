@@ -1,8 +1,8 @@
 /** The page for one device: its state, its file, and the actions that a help desk needs. */
 import type { Device } from "@arctic/client";
+import { deviceDeletion } from "@arctic/controlplane";
 import { isSuspended, lansBehind } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import { deviceDeletion } from "@arctic/planner";
 import { useState } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";

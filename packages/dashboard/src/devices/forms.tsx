@@ -2,9 +2,9 @@
  * The forms for one device and for the cluster's defaults. The agent validates the values, so most are sent as typed.
  */
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/client";
+import { createDeviceKeys } from "@arctic/controlplane";
 import { MOST, readName } from "@arctic/core/access";
 import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import { createDeviceKeys } from "@arctic/planner";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { type RequestError, request, unchangedSince } from "../api/request.ts";

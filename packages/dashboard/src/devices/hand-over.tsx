@@ -1,7 +1,7 @@
 /** Builds a device's file in the browser. Shows it with its warnings and a QR code, and offers it for download. */
 import type { DeviceWithTunnel } from "@arctic/client";
 import { issuedFileOf } from "@arctic/client/portable";
-import { createDeviceKeys, deviceFile, deviceFileName, reachText } from "@arctic/planner";
+import { createDeviceKeys, deviceFile, deviceFileName, reachText } from "@arctic/controlplane";
 import { type RequestError, request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { download, MAX_QR_BYTES, QrCode } from "../parts/device-file.tsx";

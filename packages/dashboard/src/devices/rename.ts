@@ -1,7 +1,7 @@
 import type { Device } from "@arctic/client";
+import { createBatch, deviceRenaming, rulesNamingDevice } from "@arctic/controlplane";
 import { readName } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import { createBatch, deviceRenaming, rulesNamingDevice } from "@arctic/planner";
 import { RequestError, request } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { countText } from "../parts/format.ts";

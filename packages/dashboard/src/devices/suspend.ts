@@ -1,7 +1,7 @@
 /** Suspends and resumes a device, as `arctic devices suspend` and `resume` do. */
 import type { Device, PolicyChange } from "@arctic/client";
+import { expiryChange } from "@arctic/controlplane";
 import { SUSPENDED_EXPIRY } from "@arctic/core/access";
-import { expiryChange } from "@arctic/planner";
 import { RequestError, request } from "../api/request.ts";
 import { effectsOf } from "../edit/effects.tsx";
 import { expiryFrom } from "../edit/expiry-field.tsx";

@@ -1,7 +1,7 @@
 /** Shows what a change will do. The agent computes the effects, as it does for the CLI. */
 
 import type { PolicyChange } from "@arctic/client";
-import { effectWarnings } from "@arctic/planner";
+import { effectWarnings } from "@arctic/controlplane";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { Lines } from "../parts/confirm.tsx";

@@ -1,10 +1,10 @@
 /** Adds, changes and deletes networks and rules. Each change first shows what it opens and closes. */
 import type { Network, PolicyChange, Rule } from "@arctic/client";
 import { withExplicitRemovals } from "@arctic/client/internal";
+import { selectorShortener } from "@arctic/controlplane";
 import { MOST, readName, readPortList, readSelector } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { readNetwork } from "@arctic/core/readers";
-import { selectorShortener } from "@arctic/planner";
 import type { ComponentChildren } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { request, unchangedSince } from "../api/request.ts";

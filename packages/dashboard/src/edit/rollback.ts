@@ -16,7 +16,7 @@ import {
   stateOf,
   withGrantMark,
   withMembers,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
 import { readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { countText, timeText } from "../parts/format.ts";

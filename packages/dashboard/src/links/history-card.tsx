@@ -8,7 +8,7 @@ import {
   type SurveyedLink,
   secondsText,
   surveyLinks,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
 import { useEffect, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { countText, lossText, millisText, rateText, timeText } from "../parts/format.ts";

@@ -1,7 +1,7 @@
 /** The outages that this agent has recorded in the last 24 hours, and the changes that operators made in that time. */
 
 import type { LinkHistory, Peer } from "@arctic/client";
-import { entriesOf, isAgent, secondsText } from "@arctic/planner";
+import { entriesOf, isAgent, secondsText } from "@arctic/controlplane";
 import { request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
 import { Folded } from "../parts/folded.tsx";

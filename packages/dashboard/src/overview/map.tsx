@@ -1,5 +1,5 @@
 import type { Overview } from "@arctic/client";
-import { siteState } from "@arctic/planner";
+import { siteState } from "@arctic/controlplane";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { countText, lossText, millisText, rateText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";

@@ -1,6 +1,6 @@
 /** Shows many sites, which a map could not label. */
 import type { Overview } from "@arctic/client";
-import { siteState } from "@arctic/planner";
+import { siteState } from "@arctic/controlplane";
 import { millisText, rateText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";
 

@@ -1,4 +1,4 @@
-import { siteState } from "@arctic/planner";
+import { siteState } from "@arctic/controlplane";
 import { request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
 import { useDeviceStates } from "../devices/states.tsx";

@@ -1,5 +1,5 @@
 import type { Overview, Peer, Rule } from "@arctic/client";
-import { siteState } from "@arctic/planner";
+import { siteState } from "@arctic/controlplane";
 import type { ComponentChildren } from "preact";
 import type { RequestError } from "../api/request.ts";
 

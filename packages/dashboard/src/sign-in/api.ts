@@ -7,7 +7,7 @@ import {
   type PageRefusalCode,
   type PageSession,
 } from "@arctic/client/internal";
-import { createDeviceKeys, deviceFile } from "@arctic/planner";
+import { createDeviceKeys, deviceFile } from "@arctic/controlplane";
 
 const REQUEST_LIMIT_MS = 20_000;
 

@@ -1,5 +1,5 @@
 /** Shows a new file, with the steps that take it into the WireGuard app. */
-import { deviceFileName } from "@arctic/planner";
+import { deviceFileName } from "@arctic/controlplane";
 import { useState } from "preact/hooks";
 import { download, MAX_QR_BYTES, QrCode } from "../parts/device-file.tsx";
 import type { NewFile } from "./api.ts";

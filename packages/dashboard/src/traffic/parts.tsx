@@ -7,7 +7,7 @@ import {
   machineNameText,
   type TrafficNote,
 } from "@arctic/client/portable";
-import { isAgent } from "@arctic/planner";
+import { isAgent } from "@arctic/controlplane";
 import type { ReplyAt } from "../api/replies.ts";
 import { request } from "../api/request.ts";
 

@@ -1,5 +1,5 @@
 import type { Change, History } from "@arctic/client";
-import { entriesOf, type HistoryEntry } from "@arctic/planner";
+import { entriesOf, type HistoryEntry } from "@arctic/controlplane";
 import { useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";

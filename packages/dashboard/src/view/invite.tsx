@@ -1,5 +1,5 @@
 import { type IssuedTicket, prepareTicket } from "@arctic/client/portable";
-import { publicStandIn } from "@arctic/planner";
+import { publicStandIn } from "@arctic/controlplane";
 import { useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";

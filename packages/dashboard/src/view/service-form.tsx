@@ -1,5 +1,5 @@
 import type { Peer, RouteInput, Service } from "@arctic/client";
-import { isUnknownField } from "@arctic/planner";
+import { isUnknownField } from "@arctic/controlplane";
 import { useState } from "preact/hooks";
 import { RequestError, request } from "../api/request.ts";
 import { Card, Field } from "../parts/parts.tsx";

@@ -1,6 +1,4 @@
 import type { Peer, Trace, TraceRequest } from "@arctic/client";
-import { networksOfDevice } from "@arctic/core/access";
-import { parseAnyAddress } from "@arctic/core/cidr";
 import {
   atSessionGateway,
   clientAddresses,
@@ -9,7 +7,9 @@ import {
   gatewayFor,
   stepsOf,
   traceToName,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
+import { networksOfDevice } from "@arctic/core/access";
+import { parseAnyAddress } from "@arctic/core/cidr";
 import { RequestError, request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { NameInput } from "../parts/name-input.tsx";

@@ -7,7 +7,7 @@ import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { createClient, type Overview } from "@arctic/agent/client";
-import { siteState } from "@arctic/planner";
+import { siteState } from "@arctic/controlplane";
 import { arctic } from "../../../../packages/cli/src/arctic.ts";
 import type { KnownCluster } from "../../../../packages/cli/src/config/config.ts";
 import { pathsIn } from "../../../../packages/dashboard/src/state/paths.ts";

@@ -1,4 +1,5 @@
 import * as nodeCrypto from "node:crypto";
+import { batchFrom } from "@arctic/controlplane";
 import {
   type ClientId,
   type ClientKey,
@@ -16,7 +17,6 @@ import {
   parseScopes,
   type Scope,
 } from "@arctic/core";
-import { batchFrom } from "@arctic/planner";
 import { decodeJwt, decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from "jose";
 import { readOldToken } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

@@ -1,6 +1,15 @@
 /** Plans a change set's devices. A new device that gets the key of a deleted device is that device, renamed. */
 
 import { type DeviceInput, type PolicyChange, type RevokedKey, valueOfDevice } from "@arctic/client/schema";
+import {
+  type Draft,
+  deviceRangeOf,
+  type Edit,
+  enrolledDeviceNamed,
+  knownDevicesOf,
+  reservedAddresses,
+  written,
+} from "@arctic/controlplane";
 import { bytesFromBase64url, type PeerId } from "@arctic/core";
 import {
   type Device,
@@ -12,15 +21,6 @@ import {
 } from "@arctic/core/access";
 import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import {
-  type Draft,
-  deviceRangeOf,
-  type Edit,
-  enrolledDeviceNamed,
-  knownDevicesOf,
-  reservedAddresses,
-  written,
-} from "@arctic/planner";
 import { deviceServiceOf } from "../../gateway/network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { membersOf } from "../../peer/policy/empty-draft.ts";

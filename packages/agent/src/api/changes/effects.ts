@@ -2,9 +2,6 @@
 
 import type { PolicyChange } from "@arctic/client/schema";
 import { type ChangeEffects, MAX_EFFECTS } from "@arctic/client/schema";
-import type { AnyDevice, Policy } from "@arctic/core/access";
-import { networksOfDevice } from "@arctic/core/access";
-import { delegatedGroups, ENROLMENTS, enrolmentsFrom } from "@arctic/core/internal";
 import {
   accessIn,
   clusterDomainIn,
@@ -18,7 +15,10 @@ import {
   type Step,
   stateOf,
   stepsOfChanges,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
+import type { AnyDevice, Policy } from "@arctic/core/access";
+import { networksOfDevice } from "@arctic/core/access";
+import { delegatedGroups, ENROLMENTS, enrolmentsFrom } from "@arctic/core/internal";
 import { refusalsOfOldGateways } from "../../compat/peers/old-peers.ts";
 import { freshFilesOf } from "../../gateway/devices/fresh-file.ts";
 import { memoized } from "../../gateway/devices/memoized.ts";

@@ -1,10 +1,10 @@
 /** Plans a change set's failovers. A new failover keeps the key of a deleted one with which it shares a gateway. */
 
 import { valueOfFailover } from "@arctic/client/schema";
+import { untouched } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import { type Device, type Failover, failoverOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
-import { untouched } from "@arctic/planner";
 import { announcedKeysOf } from "../../gateway/failover/gateway-keys.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { needsWrite } from "../access/enact.ts";

@@ -1,9 +1,9 @@
 /** Validates change sets, and stores each of them in one transaction. */
 
 import type { ChangeSetOutcome, PolicyChange } from "@arctic/client/schema";
+import type { State } from "@arctic/controlplane";
+import { apply, resourceOf } from "@arctic/controlplane";
 import type { PeerId, SignedRecord } from "@arctic/core";
-import type { State } from "@arctic/planner";
-import { apply, resourceOf } from "@arctic/planner";
 import { decisionsInBody } from "../access/decision.ts";
 import { checkLicense } from "../access/license-state.ts";
 import { throwIfRejected } from "../http/problem.ts";

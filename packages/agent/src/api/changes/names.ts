@@ -1,9 +1,9 @@
 /** Plans a change set's named servers, forwarded domains and cluster domain. */
 
 import { valueOfDomain, valueOfServer } from "@arctic/client/schema";
+import type { Edit } from "@arctic/controlplane";
 import type { Authored, ForwardedDomain, NamedServer, Policy } from "@arctic/core/access";
 import { CLUSTER_DOMAIN } from "@arctic/core/internal";
-import type { Edit } from "@arctic/planner";
 import { needsWrite } from "../access/enact.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";

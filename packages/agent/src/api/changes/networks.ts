@@ -3,6 +3,7 @@
 import { droppedRestriction } from "@arctic/client/internal";
 import { valueOfNetwork, valueOfRule } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
+import { type Edit, itemsAfter, untouched } from "@arctic/controlplane";
 import type { PeerView } from "@arctic/core";
 import type { NamedServer } from "@arctic/core/access";
 import {
@@ -17,7 +18,6 @@ import {
   withNames,
 } from "@arctic/core/access";
 import { hostSelectedBy, selectorOfPeer } from "@arctic/core/internal";
-import { type Edit, itemsAfter, untouched } from "@arctic/planner";
 import { gatewayReportOf } from "../../peer/gateway-record.ts";
 import { needsWrite } from "../access/enact.ts";
 import { Problem } from "../http/problem.ts";

@@ -1,10 +1,10 @@
 /** Validates changes against the state that they would produce together. Every write of the policy's items starts here. */
 
 import { type PolicyChange, valueOfDefaults } from "@arctic/client/schema";
+import { type Draft, type Edit, inheritedRules, mistakesIn, untouched } from "@arctic/controlplane";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/access";
 import { DELEGATION, isResumingBatch } from "@arctic/core/internal";
-import { type Draft, type Edit, inheritedRules, mistakesIn, untouched } from "@arctic/planner";
 import { isSignedWithout, signsSuspensions } from "../../compat/old-callers.ts";
 import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import { emptyDraft } from "../../peer/policy/empty-draft.ts";

@@ -2,9 +2,9 @@
 
 import type { PolicyChange } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
+import { forbiddenRangeText } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import type { Device, Policy } from "@arctic/core/access";
-import { forbiddenRangeText } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem } from "../http/problem.ts";
 

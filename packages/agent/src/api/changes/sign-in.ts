@@ -2,11 +2,11 @@
 
 import { DELEGATION_DEFAULTS } from "@arctic/client";
 import { valueOfDelegation } from "@arctic/client/schema";
+import { type Draft, deviceRangeOf, type Edit } from "@arctic/controlplane";
 import { canonicalJson, type PeerId } from "@arctic/core";
 import { capabilitiesOf, type Delegation, type Policy } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { DELEGATION } from "@arctic/core/internal";
-import { type Draft, deviceRangeOf, type Edit } from "@arctic/planner";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { needsWrite } from "../access/enact.ts";
 import { checkConditions, etagOf } from "../http/conditions.ts";

@@ -2,9 +2,9 @@
 
 import { setSizeOf, signSet, statementsOf, statementsOfSet } from "@arctic/client/internal";
 import type { SigningFacts, Statement } from "@arctic/client/signing";
+import { written } from "@arctic/controlplane";
 import { LIMITS, rfc3339FromMs, type SignedRecord } from "@arctic/core";
 import { policyBody, type Subject } from "@arctic/core/access";
-import { written } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { deciderOf, SIGN_ELSEWHERE } from "../access/decision.ts";
 import { isRecordOf, knowledgeFor } from "../access/enact.ts";

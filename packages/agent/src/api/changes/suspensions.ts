@@ -2,9 +2,9 @@
 
 import type { DeviceInput } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
+import { knownDevicesOf } from "@arctic/controlplane";
 import { type Device, isSuspended, SUSPENDED_EXPIRY } from "@arctic/core/access";
 import { fieldsOf, isSuspending, POLICY_FIELDS } from "@arctic/core/internal";
-import { knownDevicesOf } from "@arctic/planner";
 import { Problem } from "../http/problem.ts";
 import type { Requested } from "./items.ts";
 import { existing } from "./items.ts";

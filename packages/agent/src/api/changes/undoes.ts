@@ -2,6 +2,15 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { UndoneChange } from "@arctic/client/schema";
+import type { State, Step } from "@arctic/controlplane";
+import {
+  accessIn,
+  batchFrom,
+  grantsAccess,
+  recordSubjectOf,
+  resourceOf,
+  settingsOfDelegation,
+} from "@arctic/controlplane";
 import {
   isJsonObject,
   type LiveRecord,
@@ -13,8 +22,6 @@ import {
 import type { Rule } from "@arctic/core/access";
 import { policySubjectOf, SUSPENDED_EXPIRY, withNames } from "@arctic/core/access";
 import { selectorOfPeer } from "@arctic/core/internal";
-import type { State, Step } from "@arctic/planner";
-import { accessIn, batchFrom, grantsAccess, recordSubjectOf, resourceOf, settingsOfDelegation } from "@arctic/planner";
 import { memoized } from "../../gateway/devices/memoized.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";

@@ -1,8 +1,8 @@
+import { entryOf } from "@arctic/controlplane";
 import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
 import { SESSION_CLAIMS } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
 import { TokenBucket } from "@arctic/core/internal/pacing";
-import { entryOf } from "@arctic/planner";
 import type { Clock } from "../../base/host/clock.ts";
 import { ownProblems } from "../../compat/peers/old-peers.ts";
 import { GATEWAY_REPORT } from "../../gateway/names/gateway-hosts.ts";

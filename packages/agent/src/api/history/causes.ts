@@ -1,9 +1,9 @@
 /** Finds the record that made a subject appear, change or disappear. */
 
 import type { Settings } from "@arctic/client/portable";
+import { recordSubjectOf, resourceOf } from "@arctic/controlplane";
 import { isTombstone, type LiveRecord, type PeerId, type SignedRecord, subjectOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
-import { recordSubjectOf, resourceOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { ENROLMENT_TYPES, recordBehindEnrolment } from "./people.ts";
 

@@ -2,10 +2,10 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { Change } from "@arctic/client/schema";
+import { knownDevicesOf } from "@arctic/controlplane";
 import { isTombstone, type SignedRecord } from "@arctic/core";
 import { keyTarget, policySubjectOf } from "@arctic/core/access";
 import { COMMON_LEASE_ID, DELEGATION, ENROLMENTS, peopleIn } from "@arctic/core/internal";
-import { knownDevicesOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 
 /** The types of changes that gateways make. They are listed only on request, so that a rollback never chooses one. */

@@ -3,6 +3,8 @@
 import { createHash } from "node:crypto";
 import { differencesOf, type Settings } from "@arctic/client/portable";
 import type { Change } from "@arctic/client/schema";
+import type { Described } from "@arctic/controlplane";
+import { batchFrom, sentenceOf } from "@arctic/controlplane";
 import {
   isId,
   isOperatorKeyId,
@@ -17,8 +19,6 @@ import {
 } from "@arctic/core";
 import { type Policy, policySubjectOf } from "@arctic/core/access";
 import { isEnrolledName } from "@arctic/core/internal";
-import type { Described } from "@arctic/planner";
-import { batchFrom, sentenceOf } from "@arctic/planner";
 import type { Clock } from "../../base/host/clock.ts";
 import { type Log, messageOf } from "../../base/host/log.ts";
 import { isApproved } from "../../gateway/network/plan-from-registry.ts";

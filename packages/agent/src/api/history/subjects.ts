@@ -2,9 +2,9 @@
 
 import type { Settings } from "@arctic/client/portable";
 import { compact } from "@arctic/client/schema";
+import { knownDevicesOf, RESOURCE_TYPES, settingsOf, subjectsIn } from "@arctic/controlplane";
 import type { ClientId, LiveRecord, PeerBody, Scope, SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Policy } from "@arctic/core/access";
-import { knownDevicesOf, RESOURCE_TYPES, settingsOf, subjectsIn } from "@arctic/planner";
 import { listsOf } from "../../gateway/network/policy-cache.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";

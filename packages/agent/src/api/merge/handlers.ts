@@ -1,10 +1,10 @@
 /** Moves this peer into an older cluster, and admits the peers of a younger cluster. */
 import type { MemberAddress, MergeFacts } from "@arctic/client/schema";
+import { batchFrom } from "@arctic/controlplane";
 import type { License } from "@arctic/core";
 import { admitPeer, bytesFromBase64url, type SignedRecord, ulidOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
 import { ENROLMENTS, isSignedWith, withKept } from "@arctic/core/internal";
-import { batchFrom } from "@arctic/planner";
 import { parseHostPort } from "../../base/transport/address.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { issuedFileOf } from "../changes/devices.ts";

@@ -3,10 +3,10 @@
  * site's machines under their real addresses, and all others under the addresses that rules use. The two differ in a mapped network.
  */
 import type { Machine } from "@arctic/client/schema";
+import { blockedDevicesOf } from "@arctic/controlplane";
 import { type Millis, type PeerId, versionAt } from "@arctic/core";
 import { type Access, contains, deviceVersionsIn, type Site } from "@arctic/core/access";
 import { type Cidr, formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "@arctic/core/cidr";
-import { blockedDevicesOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { HistoryStore } from "../../storage/history/history-store.ts";
 

@@ -1,5 +1,5 @@
+import type { ClusterView } from "@arctic/controlplane";
 import type { Policy } from "@arctic/core/access";
-import type { ClusterView } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";
 import { accessStatusOf } from "../policy/approvals.ts";

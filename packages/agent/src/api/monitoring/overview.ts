@@ -1,7 +1,8 @@
 /** Serves the states and the access matrix that the CLI and the dashboard display. */
+
+import type { ClusterView } from "@arctic/controlplane";
+import { accessMatrixOf, overviewOf, placeholdersFor } from "@arctic/controlplane";
 import { Access, type Policy } from "@arctic/core/access";
-import type { ClusterView } from "@arctic/planner";
-import { accessMatrixOf, overviewOf, placeholdersFor } from "@arctic/planner";
 import { liveServices } from "../../peer/policy/live-services.ts";
 import { connectionChecker } from "../policy/check.ts";
 import { type Handlers, reply } from "../resources/context.ts";

@@ -1,6 +1,6 @@
+import { problemsOf } from "@arctic/controlplane";
 import { isTombstone, msFromRfc3339 } from "@arctic/core";
 import { CONNECT_OUTCOMES, UPLINK_STATES } from "@arctic/dataplane";
-import { problemsOf } from "@arctic/planner";
 import { Counter, Gauge, Registry } from "prom-client";
 import { AGENT_VERSION } from "../../base/host/version.ts";
 import { describedAs } from "../../monitoring/metrics/meters.ts";

@@ -2,9 +2,9 @@
 
 import type { Conflict } from "@arctic/client/schema";
 import { dismissalStatements } from "@arctic/client/signing";
+import { conflictText } from "@arctic/controlplane";
 import type { Subject } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
-import { conflictText } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientNames } from "../access/client-names.ts";
 import { enactAll, isSameValue } from "../access/enact.ts";

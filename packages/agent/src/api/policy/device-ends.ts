@@ -1,10 +1,10 @@
 /** Finds the devices at the ends of a connection that `access check` or `trace` is asked about. */
 import type { DeviceEnds, DeviceState } from "@arctic/client/schema";
+import { knownDevicesOf } from "@arctic/controlplane";
 import { parseAddress } from "@arctic/core";
 import type { AnyDevice, Device } from "@arctic/core/access";
 import { lansBehind } from "@arctic/core/access";
 import { isInCidr, parseCidr } from "@arctic/core/cidr";
-import { knownDevicesOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { liveServices } from "../../peer/policy/live-services.ts";
 import type { ApiContext } from "../resources/context.ts";

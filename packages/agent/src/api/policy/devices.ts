@@ -1,5 +1,6 @@
 import { statementsOf } from "@arctic/client/internal";
 import type { Device, DeviceDefaults } from "@arctic/client/schema";
+import { deviceRangeOf, enrolledDeviceNamed, withDetail } from "@arctic/controlplane";
 import {
   type AnyDevice,
   type Authored,
@@ -10,7 +11,6 @@ import {
 } from "@arctic/core/access";
 import { fault, faultText } from "@arctic/core/faults";
 import type { DeviceReport } from "@arctic/dataplane";
-import { deviceRangeOf, enrolledDeviceNamed, withDetail } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { deviceFilesOf } from "../../peer/policy/device-files.ts";
 import { emptyDraft } from "../../peer/policy/empty-draft.ts";

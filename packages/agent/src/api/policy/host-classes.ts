@@ -1,7 +1,8 @@
 /** Divides a network into classes of hosts that rules and services treat alike, so that one host can stand for each class. Pure. */
+
+import { hostIn } from "@arctic/controlplane";
 import { type Access, contains, type Selection, type Site, without } from "@arctic/core/access";
 import { type Cidr, formatCidr } from "@arctic/core/cidr";
-import { hostIn } from "@arctic/planner";
 
 export interface HostClass {
   /** One host of the class. */

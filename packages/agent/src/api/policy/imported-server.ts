@@ -2,8 +2,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { MAX_IMPORTED } from "@arctic/client/schema";
+import { shortNames } from "@arctic/controlplane";
 import { failoverOf, wireguardPublicKey } from "@arctic/core/access";
-import { shortNames } from "@arctic/planner";
 import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import { settingsFor } from "../../gateway/failover/gateway-keys.ts";
 import type { DeviceService } from "../../gateway/network/device-files.ts";

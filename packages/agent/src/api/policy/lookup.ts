@@ -1,11 +1,11 @@
 /** The first step of a trace to a name: asks this gateway's resolver, as a client would, and explains its answer. */
 
 import type { Hop, Trace } from "@arctic/client/schema";
+import { fittingAddresses, forwardersOf, located, mappingOffsetOf } from "@arctic/controlplane";
 import { atItsSite } from "@arctic/core/access";
 import { formatAddress, isInCidr, parseAddress } from "@arctic/core/cidr";
 import { answersItself } from "@arctic/core/internal";
 import type { Lookup as Answer } from "@arctic/dataplane";
-import { fittingAddresses, forwardersOf, located, mappingOffsetOf } from "@arctic/planner";
 import { isUnknownCall } from "../../compat/dataplane.ts";
 import { addressSeenFrom, needsResolvers } from "../../gateway/names/plan-resolver.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

@@ -1,4 +1,6 @@
 /** Finds the addresses behind the names that `access check` and `trace` are asked about. It reads only the cluster's records. */
+
+import { knownDevicesOf, located } from "@arctic/controlplane";
 import {
   DEVICE_RESOLVER_ADDRESS,
   gatewayNamedBy,
@@ -10,7 +12,6 @@ import {
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
 import { withoutClusterDomain } from "@arctic/core/internal";
-import { knownDevicesOf, located } from "@arctic/planner";
 import { type NameRecord, nameRecordsOf, needsResolvers } from "../../gateway/names/plan-resolver.ts";
 import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

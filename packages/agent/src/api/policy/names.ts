@@ -1,11 +1,11 @@
 /** Lists and changes named servers, forwarded domains and the cluster domain. */
 
 import type { ClusterDomain, DnsName, Domain, Server } from "@arctic/client/schema";
+import { addressesByGateway, faultsOfDomain, gatewayIdsOf } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import type { Authored, ForwardedDomain, Gateways, NamedServer, Policy } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { addressesByGateway, faultsOfDomain, gatewayIdsOf } from "@arctic/planner";
 import { addressSeenFrom, hasNames, nameRecordsOf, needsResolvers } from "../../gateway/names/plan-resolver.ts";
 import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

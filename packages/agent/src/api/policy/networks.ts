@@ -1,4 +1,5 @@
 import type { Network, Rule } from "@arctic/client/schema";
+import { addressBesideRouter, withDetail } from "@arctic/controlplane";
 import type { PeerId, ServiceId } from "@arctic/core";
 import {
   type Authored,
@@ -12,7 +13,6 @@ import {
 } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { endOfRule } from "@arctic/core/internal";
-import { addressBesideRouter, withDetail } from "@arctic/planner";
 import { serviceIdsInto } from "../../gateway/network/plan-from-access.ts";
 import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

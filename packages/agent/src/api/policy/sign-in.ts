@@ -1,11 +1,11 @@
 /** Serves the delegation, the people who sign in, and the set-up of this gateway. */
 
 import type { Delegation, Person } from "@arctic/client/schema";
+import { gatewayIdsOf, knownDevicesOf } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import { capabilitiesOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { personSelector } from "@arctic/core/internal";
-import { gatewayIdsOf, knownDevicesOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { DelegatedControl } from "../../peer/sign-in-control.ts";
 import { clientNames } from "../access/client-names.ts";

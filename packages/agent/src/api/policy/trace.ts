@@ -3,11 +3,11 @@
  */
 
 import type { DeviceEnds, DeviceState, Hop, Trace, TraceRequest } from "@arctic/client/schema";
+import { located, UNTRACED_HOP } from "@arctic/controlplane";
 import { type PeerId, parseAddress } from "@arctic/core";
 import { PROTOCOLS } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
 import { faultText } from "@arctic/core/faults";
-import { located, UNTRACED_HOP } from "@arctic/planner";
 import { networkEntries } from "../../gateway/network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { checkTraffic } from "../../peer/policy/topology.ts";

@@ -1,8 +1,8 @@
 /** Finds the faults of this host. The peer gossips them, and its readiness checks report the same faults. */
 
+import { withDetail } from "@arctic/controlplane";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import { type Fault, fault } from "@arctic/core/faults";
-import { withDetail } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isDown } from "../../peer/state-report.ts";
 import { withRelaysNeeded } from "./relay-needed.ts";

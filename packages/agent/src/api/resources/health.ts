@@ -1,7 +1,7 @@
 import type { Check, Readiness } from "@arctic/client/schema";
+import { entryOf } from "@arctic/controlplane";
 import { type Millis, rfc3339FromMs } from "@arctic/core";
 import { type Fault, faultText } from "@arctic/core/faults";
-import { entryOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { faultsByCheck, skewedClocks } from "../problems/own-faults.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";

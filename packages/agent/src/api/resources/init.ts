@@ -1,8 +1,8 @@
 import type { InitiatedCluster } from "@arctic/client/schema";
 import { createSecret } from "@arctic/client/signing";
+import { type Losses, lossesWithout } from "@arctic/controlplane";
 import { foundCluster, founderOf, LIMITS, operatorKeyFrom, rfc3339FromMs } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
-import { type Losses, lossesWithout } from "@arctic/planner";
 import { surveyUpgrade, upgradeCluster } from "../../compat/api/cluster-upgrade.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Problem, throwIfRejected } from "../http/problem.ts";

@@ -1,4 +1,5 @@
 import type { Peer } from "@arctic/client/schema";
+import { entryOf, reasonForReplacing } from "@arctic/controlplane";
 import {
   admitPeer,
   bytesFromBase64url,
@@ -13,7 +14,6 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { capabilitiesOf } from "@arctic/core/access";
-import { entryOf, reasonForReplacing } from "@arctic/planner";
 import { parseHostPort } from "../../base/transport/address.ts";
 import { nameAddedPeer, oldDeletedPeerFields } from "../../compat/api/deprecated-fields.ts";
 import { ownProblems } from "../../compat/peers/old-peers.ts";

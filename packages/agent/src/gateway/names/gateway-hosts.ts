@@ -1,10 +1,10 @@
 /** Reads the names and addresses by which rules reach gateways. */
 
+import { dnsNameOf } from "@arctic/controlplane";
 import type { ClusterNode, JsonObject, Millis, PeerId } from "@arctic/core";
 import { isTombstone } from "@arctic/core";
 import type { GatewayHost } from "@arctic/core/access";
 import { gatewayReportSchema } from "@arctic/dataplane";
-import { dnsNameOf } from "@arctic/planner";
 import * as z from "zod";
 
 export const GATEWAY_REPORT = "app.gateway";

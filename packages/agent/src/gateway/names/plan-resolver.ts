@@ -1,4 +1,14 @@
 /** Derives what a gateway's resolver answers and forwards. Pure. */
+
+import {
+  addressesByGateway,
+  dnsNameOf,
+  forwardersOf,
+  gatewayIdsOf,
+  type Located,
+  located,
+  mappingOffsetOf,
+} from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import {
   type Access,
@@ -15,15 +25,6 @@ import {
 import { formatAddress, formatCidr } from "@arctic/core/cidr";
 import { answersItself, isDnsName } from "@arctic/core/internal";
 import type { PlanResolver } from "@arctic/dataplane";
-import {
-  addressesByGateway,
-  dnsNameOf,
-  forwardersOf,
-  gatewayIdsOf,
-  type Located,
-  located,
-  mappingOffsetOf,
-} from "@arctic/planner";
 
 /** The parts of the policy that names depend on. */
 export interface NamesPolicy

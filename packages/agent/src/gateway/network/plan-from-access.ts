@@ -3,6 +3,7 @@
  * Both ends compute the same service, so it needs no record.
  */
 import { createHash } from "node:crypto";
+import { forwardingRules } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import {
   type Access,
@@ -29,7 +30,6 @@ import {
 import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
 import { partsOf } from "@arctic/core/internal";
 import type { PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane";
-import { forwardingRules } from "@arctic/planner";
 import { hostMatches } from "./host-matches.ts";
 
 export interface AccessPlan {

@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
+import type { PolicyLists } from "@arctic/controlplane";
 import type { ClusterNode, LiveRecord } from "@arctic/core";
 import type { GatewayHost } from "@arctic/core/access";
 import { Policy, SESSION_CLAIMS } from "@arctic/core/access";
 import { DEVICE_LOG, ENROLMENTS } from "@arctic/core/internal";
-import type { PolicyLists } from "@arctic/planner";
 import { gatewayHostsOf } from "../names/gateway-hosts.ts";
 import type { PlanSource } from "./plan-from-registry.ts";
 

@@ -1,7 +1,7 @@
 /** Posts the cluster's problems to this host's webhook. It gives the state machine a clock, a file and HTTP. */
 import { isDeepStrictEqual } from "node:util";
+import type { ClusterView } from "@arctic/controlplane";
 import { type Fault, faultText } from "@arctic/core/faults";
-import type { ClusterView } from "@arctic/planner";
 import type { AgentConfig } from "../../base/config/settings.ts";
 import type { Clock } from "../../base/host/clock.ts";
 import { type Log, messageOf } from "../../base/host/log.ts";

@@ -3,7 +3,7 @@
  * hidden. Pure.
  */
 import type { Fault, Peer } from "@arctic/client/schema";
-import { type ClusterView, entryOf, problemsOf } from "@arctic/planner";
+import { type ClusterView, entryOf, problemsOf } from "@arctic/controlplane";
 import type { DatedProblem } from "./events.ts";
 
 export type ListedProblem = Omit<DatedProblem, "started_at">;

@@ -1,6 +1,6 @@
+import type { Draft } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import { parseCidr } from "@arctic/core/cidr";
-import type { Draft } from "@arctic/planner";
 import { gatewayReportOf } from "../gateway-record.ts";
 import type { LocalPeer } from "../local-peer.ts";
 

@@ -1,8 +1,8 @@
+import { forwardingRules } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import { Access, capabilitiesOf, type Followed, followConnection, type Hop, type Traffic } from "@arctic/core/access";
 import { formatAddress, type IpAddress } from "@arctic/core/cidr";
 import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane";
-import { forwardingRules } from "@arctic/planner";
 import { policySeenBy } from "../../compat/peers/old-peers.ts";
 import { gatewaysIn, type PlanSource, planFromRegistry } from "../../gateway/network/plan-from-registry.ts";
 import { gatewayReportOf } from "../gateway-record.ts";

@@ -1,10 +1,10 @@
 import type { PageDevice, PageFile, PageSession } from "@arctic/client/internal";
 import { issuedFileOf } from "@arctic/client/portable";
 import type { DeviceState } from "@arctic/client/schema";
+import { deviceRangeOf } from "@arctic/controlplane";
 import { rfc3339FromMs } from "@arctic/core";
 import type { AnyDevice, Delegation, Person } from "@arctic/core/access";
 import { enrolledNameOf, isDeviceLabel } from "@arctic/core/internal";
-import { deviceRangeOf } from "@arctic/planner";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { jsonFromBody } from "../../peer/own-record.ts";
 import { type DeviceFiles, deviceFilesOf } from "../../peer/policy/device-files.ts";

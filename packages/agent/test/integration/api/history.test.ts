@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { gapAt } from "@arctic/planner";
+import { gapAt } from "@arctic/controlplane";
 import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { problemsOf } from "@arctic/controlplane";
 import type { Notice } from "@arctic/core";
-import { problemsOf } from "@arctic/planner";
 import { bootstrapped, clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { startLoopbackCluster } from "@arctic/testkit/agents/loopback-cluster.ts";

@@ -1,6 +1,6 @@
 import { deviceStatements } from "@arctic/client/signing";
+import { problemsOf } from "@arctic/controlplane";
 import { signPolicy, wireguardPublicKey } from "@arctic/core/access";
-import { problemsOf } from "@arctic/planner";
 import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
 import { type GatewayCluster, startGatewayCluster } from "@arctic/testkit/agents/gateway-cluster.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";

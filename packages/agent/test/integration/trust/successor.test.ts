@@ -1,5 +1,5 @@
+import { reasonForReplacing, successorOf } from "@arctic/controlplane";
 import { type Decider, replacePeer, revoke } from "@arctic/core";
-import { reasonForReplacing, successorOf } from "@arctic/planner";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { operatorOf } from "@arctic/testkit/agents/tokens.ts";

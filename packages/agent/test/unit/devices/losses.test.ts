@@ -1,5 +1,5 @@
+import { lossesWithout } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
-import { lossesWithout } from "@arctic/planner";
 import { describe, expect, it } from "vitest";
 
 const [a, b, c] = ["peer_a", "peer_b", "peer_c"] as unknown as [PeerId, PeerId, PeerId];

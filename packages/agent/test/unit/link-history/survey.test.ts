@@ -1,5 +1,5 @@
 import type { Peer } from "@arctic/client";
-import { type AskLinkHistory, surveyLinks } from "@arctic/planner";
+import { type AskLinkHistory, surveyLinks } from "@arctic/controlplane";
 import { expect, it } from "vitest";
 
 const peerOf = (name: string, more: Partial<Peer> = {}): Peer => ({ id: name, name, state: "idle", ...more }) as Peer;

@@ -1,5 +1,5 @@
 import type { Fault, Peer } from "@arctic/client/schema";
-import type { ClusterView } from "@arctic/planner";
+import type { ClusterView } from "@arctic/controlplane";
 import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import {
   type Batch,

@@ -1,5 +1,5 @@
+import { CATALOG, entryOf, withDetail } from "@arctic/controlplane";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { CATALOG, entryOf, withDetail } from "@arctic/planner";
 import { describe, expect, it } from "vitest";
 import { FAULT_CODES } from "../../../../dataplane/src/plan/contract/inspection.ts";
 import { MAX_REPORT_BYTES, stateReportOf } from "../../../src/peer/state-report.ts";

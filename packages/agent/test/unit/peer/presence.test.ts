@@ -1,6 +1,6 @@
 import type { Peer } from "@arctic/client/schema";
+import { overviewOf, problemsOf, siteState } from "@arctic/controlplane";
 import type { PeerId, PeerView } from "@arctic/core";
-import { overviewOf, problemsOf, siteState } from "@arctic/planner";
 import { describe, expect, it } from "vitest";
 import { type Evidence, presenceFrom } from "../../../src/peer/presence.ts";
 import { cluster, DOWN, fault, VirtualSite } from "../notifications/virtual-site.ts";

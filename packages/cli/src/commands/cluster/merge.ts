@@ -1,5 +1,5 @@
+import { RESOURCES } from "@arctic/controlplane";
 import { ulidOf } from "@arctic/core";
-import { RESOURCES } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { planEffectLines } from "../../access/preview.ts";

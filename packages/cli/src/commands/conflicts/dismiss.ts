@@ -1,5 +1,5 @@
 import type { Client, Conflict } from "@arctic/client";
-import { conflictText } from "@arctic/planner";
+import { conflictText } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";

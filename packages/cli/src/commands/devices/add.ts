@@ -1,6 +1,6 @@
 import type { DeviceInput } from "@arctic/client";
+import { createDeviceKeys } from "@arctic/controlplane";
 import { readName } from "@arctic/core/access";
-import { createDeviceKeys } from "@arctic/planner";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { shareKeyIfSeveral, sharingChanges } from "../../devices/failover.ts";

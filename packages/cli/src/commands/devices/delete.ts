@@ -1,4 +1,4 @@
-import { deviceDeletion } from "@arctic/planner";
+import { deviceDeletion } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";

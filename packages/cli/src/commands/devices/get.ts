@@ -1,4 +1,4 @@
-import { deviceFile, reachText, wireguardKeyText } from "@arctic/planner";
+import { deviceFile, reachText, wireguardKeyText } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import { devicesTable, withStatus } from "../../devices/view.ts";

@@ -1,6 +1,6 @@
 import type { PolicyChange } from "@arctic/client";
+import { expiryChange } from "@arctic/controlplane";
 import { SUSPENDED_EXPIRY } from "@arctic/core/access";
-import { expiryChange } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";

@@ -1,7 +1,7 @@
 import type { PolicyChange } from "@arctic/client";
 import { inputOfDevice } from "@arctic/client";
+import { createDeviceKeys } from "@arctic/controlplane";
 import { isSuspended } from "@arctic/core/access";
-import { createDeviceKeys } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { nameFlag } from "../../access/flags.ts";

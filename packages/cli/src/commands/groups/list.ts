@@ -1,4 +1,4 @@
-import { shortNames } from "@arctic/planner";
+import { shortNames } from "@arctic/controlplane";
 import { groupsWithMembers } from "../../access/groups.ts";
 import { observedState, readPolicy } from "../../access/observe.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";

@@ -1,5 +1,5 @@
+import { accessIn, changesOf, diff, selectorsOf, withGroupRenamed } from "@arctic/controlplane";
 import { ALL, readName, SIGNING_IN_GROUP } from "@arctic/core/access";
-import { accessIn, changesOf, diff, selectorsOf, withGroupRenamed } from "@arctic/planner";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import { groupsWithMembers } from "../../access/groups.ts";

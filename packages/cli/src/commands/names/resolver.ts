@@ -1,4 +1,4 @@
-import { shortNames } from "@arctic/planner";
+import { shortNames } from "@arctic/controlplane";
 import { Flags } from "@oclif/core";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";

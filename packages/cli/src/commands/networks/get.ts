@@ -1,4 +1,4 @@
-import { accessOf, networkState } from "@arctic/planner";
+import { accessOf, networkState } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import { pickNetwork } from "../../access/changes.ts";
 import { routerRoutesOf, routerRoutesText } from "../../access/router-routes.ts";

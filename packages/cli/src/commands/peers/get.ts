@@ -1,5 +1,5 @@
 import type { Client, Peer } from "@arctic/client";
-import { type LinkSurvey, SURVEYED_GATEWAYS, surveyLinks } from "@arctic/planner";
+import { type LinkSurvey, SURVEYED_GATEWAYS, surveyLinks } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { askMembers } from "../../diagnosis/ask-members.ts";

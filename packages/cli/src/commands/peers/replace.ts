@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Client, ConnectionError, type Peer } from "@arctic/client";
-import { type Configuration, changesOf, isPolicyStep, reasonForReplacing } from "@arctic/planner";
+import { type Configuration, changesOf, isPolicyStep, reasonForReplacing } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { moveRulesToHeir } from "../../access/gateway-rules.ts";

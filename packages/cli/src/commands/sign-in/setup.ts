@@ -1,5 +1,5 @@
 import { ApiError, type Client, type Delegation, type DelegationInput, type Peer } from "@arctic/client";
-import { CATALOG, isEnded } from "@arctic/planner";
+import { CATALOG, isEnded } from "@arctic/controlplane";
 import * as Flags from "@oclif/core/flags";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";

@@ -2,10 +2,10 @@
 
 import type { DelegationInput, Failover } from "@arctic/client";
 import { valueOfDelegation } from "@arctic/client/schema";
+import { accessOf, wireguardKeyText } from "@arctic/controlplane";
 import type { Access } from "@arctic/core/access";
 import { DEFAULT_CLUSTER_DOMAIN, lanNameOf } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import { accessOf, wireguardKeyText } from "@arctic/planner";
 import type { ObservedAccess } from "../../access/observe.ts";
 import type { AccessSections } from "./schema.ts";
 

@@ -1,9 +1,7 @@
 /** Finds the policy that a compose file wants, and lets the planner find the steps. Pure. */
 
 import type { ChangeEffects } from "@arctic/client";
-import { Access, lanNameOf } from "@arctic/core/access";
-import { delegatedGroups } from "@arctic/core/internal";
-import type { ResourceType, State, Subject } from "@arctic/planner";
+import type { ResourceType, State, Subject } from "@arctic/controlplane";
 import {
   accessIn,
   apply,
@@ -21,7 +19,9 @@ import {
   subjectsIn,
   titleOf,
   withRulesRecreated,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
+import { Access, lanNameOf } from "@arctic/core/access";
+import { delegatedGroups } from "@arctic/core/internal";
 import type { ObservedAccess } from "../../access/observe.ts";
 import { observedState } from "../../access/observe.ts";
 import { withExpiriesForSuspensions } from "../../compat/old-device-edits.ts";

@@ -1,9 +1,15 @@
 /** Removes revoked keys from a compose file, so that the rest of an old file still applies. Pure. */
 
 import type { Device, RevokedKey } from "@arctic/client";
+import {
+  narrowedRuleText,
+  revocationText,
+  selectsAny,
+  skippedDeviceText,
+  withoutAbsentDevices,
+} from "@arctic/controlplane";
 import type { Access } from "@arctic/core/access";
 import { isOfPerson } from "@arctic/core/internal";
-import { narrowedRuleText, revocationText, selectsAny, skippedDeviceText, withoutAbsentDevices } from "@arctic/planner";
 import type { ComposeDevice, ComposeRule } from "./schema.ts";
 
 /** A part of the file that the plan leaves out. */

@@ -18,6 +18,8 @@ import {
   valueOfDefaults,
   valueOfDelegation,
 } from "@arctic/client/schema";
+import type { PolicyLists, ResourceType } from "@arctic/controlplane";
+import { mistakesIn, pendingAddress, placeholdersFor, selectorShortener } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import {
   Access,
@@ -31,8 +33,6 @@ import {
   readName,
 } from "@arctic/core/access";
 import { delegatedGroups, isEnrolledName, isName, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
-import type { PolicyLists, ResourceType } from "@arctic/planner";
-import { mistakesIn, pendingAddress, placeholdersFor, selectorShortener } from "@arctic/planner";
 import * as z from "zod";
 import { proxyUnlessDefault } from "../../compat/old-agents.ts";
 import type { Issue } from "../../config/yaml-issue.ts";

@@ -2,8 +2,8 @@
 
 import type { Rule } from "@arctic/client";
 import { differencesOf } from "@arctic/client/portable";
-import type { ItemByType, ResourceType, Step } from "@arctic/planner";
-import { clusterDomainIn, resourceOf } from "@arctic/planner";
+import type { ItemByType, ResourceType, Step } from "@arctic/controlplane";
+import { clusterDomainIn, resourceOf } from "@arctic/controlplane";
 import { ruleText } from "../../access/view.ts";
 import { forwardingText } from "../../names/view.ts";
 

@@ -2,7 +2,6 @@
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { policyChangeSchema } from "@arctic/client/schema";
-import { personIdOf } from "@arctic/core/internal";
 import {
   apply,
   changesOf,
@@ -12,7 +11,8 @@ import {
   type ResourceType,
   type State,
   titleOf,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
+import { personIdOf } from "@arctic/core/internal";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { startIdentityProvider } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";

@@ -1,7 +1,7 @@
 /** Suspensions, empty groups and stale files. The tests share one cluster. */
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
-import { deviceRenaming } from "@arctic/planner";
+import { deviceRenaming } from "@arctic/controlplane";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 

@@ -1,4 +1,4 @@
-import { onlyBareAddress, publicStandIn } from "@arctic/planner";
+import { onlyBareAddress, publicStandIn } from "@arctic/controlplane";
 import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
 

@@ -1,6 +1,6 @@
 import type { Hop, Trace } from "@arctic/agent/client";
 import { entryFor, joinHops, traceBothEnds } from "@arctic/agent/client/portable";
-import { traceToName } from "@arctic/planner";
+import { traceToName } from "@arctic/controlplane";
 import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { describe, expect, test } from "vitest";
 import { redact } from "../../../src/diagnosis/redact.ts";

@@ -37,7 +37,7 @@ export {
   topNotes,
   topRowsToAsk,
 } from "@arctic/client/portable";
-export type { ClusterProblem } from "@arctic/planner";
+export type { ClusterProblem } from "@arctic/controlplane";
 export {
   type AskLinkHistory,
   accessMatrixOf,
@@ -105,5 +105,5 @@ export {
   withGrantMark,
   withoutAbsentDevices,
   withPeersMapped,
-} from "@arctic/planner";
+} from "@arctic/controlplane";
 export { configurationOf, type Preview, previewOf } from "../../../compat/old-plans.ts";
