@@ -1,6 +1,6 @@
 /**
  * Decides whom to trust when a new host takes the place of a member that the others can only dial. The new host shows a
- * signed claim, and a member answers with a hand-over. See "A successor" in SECURITY.md.
+ * signed claim, and a member answers with a hand-over. See docs/internals/threat-model.md#a-successor.
  */
 
 import type { Crypto } from "../crypto/crypto.ts";

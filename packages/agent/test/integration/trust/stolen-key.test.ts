@@ -12,7 +12,7 @@ import { sendRaw } from "../../helpers/network/raw-request.ts";
 const ATTACK_MS = 6_000;
 
 /**
- * Tests the recovery that SECURITY.md describes for a member whose key was stolen: a single deletion on one honest
+ * Tests the recovery from a stolen peer key in docs/internals/threat-model.md: a single deletion on one honest
  * host. Before the deletion, the thief tries every attack that was ever found to do harm.
  */
 describe("a member's key that was stolen", () => {
