@@ -252,7 +252,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
       .click();
     await page.getByLabel("Name").fill("works");
     await press("Review");
-    await page.getByText("It opens and closes nothing.").waitFor();
+    await page.getByText("This change does not affect access.").waitFor();
     await press("Save");
     await page.getByRole("row", { name: /^ssh works hq/ }).waitFor();
   });

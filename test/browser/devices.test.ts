@@ -64,7 +64,7 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
     expect([file.name, publicKeyIn(file.text)]).toEqual(["phone-of-a-long.conf", added.public_key]);
     expect(await scanned(page)).toBe(file.text);
     expect(added.file_status).toMatchObject({ state: "current", warnings: [{ code: "endpoint_private" }] });
-    const card = page.locator(".card", { hasText: "The file of" });
+    const card = page.locator(".card", { hasText: "WireGuard file for" });
     await card.getByText(added.file_status?.warnings[0]?.message ?? "").waitFor();
     await follow("Done");
   });
@@ -234,7 +234,7 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
 
   it("says that a gateway cannot be asked", async () => {
     await office.agent.agent.stop();
-    await page.getByText("because its gateway peer-0 is down. This also concerns 49 other devices.").waitFor();
+    await page.getByText("because its gateway peer-0 is down. This also affects 49 other devices.").waitFor();
     await row("laptop-1").getByText("unknown").waitFor();
     expect(pageErrors).toEqual([]);
   });

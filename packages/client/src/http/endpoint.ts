@@ -18,7 +18,7 @@ export function parseEndpoint(text: string): Endpoint {
   if (url.username !== "" || url.password !== "")
     throw new TypeError("an agent's address must not contain a user name or password");
   if (url.pathname !== "/" || url.search !== "" || url.hash !== "") {
-    throw new TypeError(`${text} has more than a host and a port`);
+    throw new TypeError(`${text} must contain only a host and a port`);
   }
   const isTls = url.protocol === "https:";
   const host = url.hostname.startsWith("[") ? url.hostname.slice(1, -1) : url.hostname;

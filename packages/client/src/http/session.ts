@@ -395,7 +395,7 @@ function problemOf(endpoint: string, status: number, text: string): ApiError {
     endpoint,
     status,
     "REPLY_MALFORMED",
-    `${endpoint} answered ${status} without an Arctic problem; is it an agent?`,
+    `${endpoint} answered ${status} without an Arctic error body; is it an agent?`,
   );
 }
 

@@ -69,9 +69,9 @@ export const PAGE_REFUSALS = {
   provider_misconfigured: "The gateway is not set up correctly for your company's sign-in. Tell your administrator.",
   token_invalid:
     "The gateway could not verify your sign-in. Sign in again. If it still fails, tell your administrator.",
-  clock_skew:
-    "The clocks of the gateway and of your company's sign-in service differ too much. Ask your administrator to correct them.",
-  no_group: "Your account is in no group that may connect. Ask your administrator to add you, then sign in again.",
+  clock_skew: "The gateway's clock is out of sync with your company's sign-in service. Tell your administrator.",
+  no_group:
+    "Your account is not in a group that is allowed to connect. Ask your administrator to add you, then sign in again.",
   too_many_groups:
     "Your account is in so many groups that the sign-in service does not list them. Ask your administrator to send only the groups that are assigned to this application.",
   blocked: "An administrator has blocked your access. Ask your administrator.",
@@ -80,19 +80,19 @@ export const PAGE_REFUSALS = {
   label_taken: "You already have a device with this name. Choose another name, or delete that device.",
   key_invalid: "This is not a WireGuard public key. Reload the page, and try again.",
   key_taken: "This key is in use or was revoked. Create a file with a new key.",
-  device_limit: "You have as many devices as you may have. Delete a device first.",
-  device_unknown: "You have no device with this name. Reload the page.",
+  device_limit: "You have reached your device limit. Delete a device before you add another.",
+  device_unknown: "You do not have a device with this name. Reload the page.",
   device_suspended: "An administrator has suspended this device. Ask your administrator to resume it.",
   device_unusable: "The gateway cannot connect this device. Delete a device, or tell your administrator.",
-  gateway_full: "The gateway has no room for more people or devices. Tell your administrator.",
+  gateway_full: "The gateway has reached its limit of users or devices. Tell your administrator.",
   gateway_unavailable:
-    "The gateway cannot do this now. Try again in a minute. If it still fails, tell your administrator.",
+    "The gateway is temporarily unavailable. Try again in a minute. If it still fails, tell your administrator.",
   request_forged: "This request did not come from the current page. Reload the page, and try again.",
   request_invalid: "The gateway did not understand this request. Reload the page, and try again.",
   request_too_large: "This request is too large. Clear this site's cookies, reload the page, and try again.",
   too_many_requests: "Too many requests have come from you or your network. Wait a minute, and try again.",
-  too_many_sign_ins: "Too many sign-ins are unfinished. Wait ten minutes, and try again.",
-  not_found: "There is no such page. Check the address that your administrator gave you.",
+  too_many_sign_ins: "Too many sign-ins are in progress. Wait ten minutes, and try again.",
+  not_found: "This page does not exist. Check the address that your administrator gave you.",
 } as const;
 
 /** The code of a refusal. */

@@ -100,7 +100,7 @@ async function send(path: string, init: RequestInit): Promise<Response> {
   try {
     response = await fetch(path, { ...init, credentials: "same-origin", cache: "no-store" });
   } catch {
-    throw new RequestError(0, "CONNECTION", "The agent does not answer.");
+    throw new RequestError(0, "CONNECTION", "The agent is not responding.");
   }
   if (response.ok) return response;
   const { error, code, details } = await response.json().catch(() => ({}));

@@ -100,7 +100,7 @@ function summaryOf(devices: readonly Device[], states: readonly DeviceState[]): 
   const byMessage = Map.groupBy(warnings, ({ message }) => message);
   return [
     ...[...byGateway.values()].map(([first, ...others]) => {
-      const more = others.length === 0 ? "" : ` This also concerns ${countText(others.length, "other device")}.`;
+      const more = others.length === 0 ? "" : ` This also affects ${countText(others.length, "other device")}.`;
       return `${first?.text}.${more}`;
     }),
     ...(outdated.length === 0 ? [] : [`${namesOf(outdated)}: the file is outdated. Hand over a new one.`]),

@@ -35,7 +35,7 @@ export function renaming(state: State, device: Device): Question {
 function newName(typed: string, device: Device): string {
   const name = readName(typed);
   if (!name.ok) throw refusal(`New name: "${typed}" ${name.problem}`);
-  if (name.value === device.name) throw refusal("The device has this name already.");
+  if (name.value === device.name) throw refusal("The device already has this name.");
   return name.value;
 }
 

@@ -32,10 +32,10 @@ export async function resumption(device: Device): Promise<Question> {
   // This suspension has replaced the expiry. An empty answer is refused, so that a temporary device does not become permanent.
   return {
     title,
-    lines: ["Its file works again. The history shows the expiry that it had."],
+    lines: ["Its file works again. The history shows its previous expiry."],
     noteLabel: "Expires, such as 30d, 2027-03-31 or never",
     act: async (typed) => {
-      if (typed === "") throw new RequestError(0, "INVALID_REQUEST", "Expires: write a time, or never.");
+      if (typed === "") throw new RequestError(0, "INVALID_REQUEST", "Expires: enter a time, or never.");
       await send(expiryChange(device, expiryFrom(typed, "device")), change);
     },
   };

@@ -18,7 +18,7 @@ export async function effectsOf(...changes: readonly PolicyChange[]): Promise<st
     ...effects.opens.map((path) => `Opens ${path}`),
     ...effects.closes.map((path) => `Closes ${path}`),
   ];
-  return lines.length > 0 ? lines : ["It opens and closes nothing."];
+  return lines.length > 0 ? lines : ["This change does not affect access."];
 }
 
 const TYPING_PAUSE_MS = 500;

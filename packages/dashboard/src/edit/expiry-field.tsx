@@ -7,7 +7,7 @@ import type { TypedForm } from "./typed-form.ts";
 
 export function ExpiryField({ current }: { readonly current: string | undefined }) {
   return (
-    <Field label="Expires" hint="Such as 30d or 2027-03-31, in your time zone. Empty for never">
+    <Field label="Expires" hint="Such as 30d or 2027-03-31, in your time zone. Leave empty for no expiry">
       <input name="Expires" defaultValue={localTime(current)} />
     </Field>
   );

@@ -35,7 +35,7 @@ export function PeerForm({ peer }: { readonly peer: Peer }) {
           </Field>
           <Field
             label="Addresses"
-            hint="HOST:PORT. Empty for the detected ones"
+            hint="HOST:PORT. Leave empty to use the detected addresses"
             problem={refusal?.problemOf("addresses")}
           >
             <input name="addresses" placeholder={old.addresses[0]} defaultValue={old.fixed_addresses?.join(", ")} />
@@ -65,7 +65,9 @@ export function PeerForm({ peer }: { readonly peer: Peer }) {
           Serve the dashboard
         </label>
         {old.is_local && (
-          <p class="hint">This peer serves this page. Without either of the last two, the page stops working.</p>
+          <p class="hint">
+            This peer serves this page. If you turn off either of the last two options, the page stops working.
+          </p>
         )}
       </Card>
       <Refusal error={refusal} />

@@ -135,7 +135,7 @@ export function RuleForm({ state, name, sides }: RuleFormProps) {
       ...value,
       name: isNamed ? form.one("Name", readName) : freeNameLike(`${from[0]}-to-${to[0]}`, state.rules),
     };
-    const notes = isNamed ? [] : [`The rule gets the name ${rule.name}.`];
+    const notes = isNamed ? [] : [`The rule will be named ${rule.name}.`];
     return {
       item: { type: "rule", name: rule.name },
       notes,
@@ -151,12 +151,12 @@ export function RuleForm({ state, name, sides }: RuleFormProps) {
       <Field label="To">
         <NameInput name="To" required isList names={names} defaultValue={old?.to.join(", ") ?? sides?.to} />
       </Field>
-      <Field label="Ports" hint="Empty for every protocol">
+      <Field label="Ports" hint="Leave empty to allow all protocols">
         <input name="Ports" placeholder="tcp/80,443, ssh, ping" defaultValue={old?.ports?.join(", ")} />
       </Field>
       <ExpiryField current={old?.expires_at} />
       <Field label="Name">
-        <input name="Name" placeholder="from its two sides" readOnly={old !== undefined} defaultValue={old?.name} />
+        <input name="Name" placeholder="based on From and To" readOnly={old !== undefined} defaultValue={old?.name} />
       </Field>
       <Field label="Description">
         <input name="Description" maxLength={MOST.description} defaultValue={old?.description} />
@@ -175,7 +175,7 @@ export function NetworkForm({ state, name }: { readonly state: State; readonly n
   // Offer one empty field after the last gateway.
   const slots = (gateways.at(-1) === "" ? gateways : [...gateways, ""]).slice(0, MOST.gateways);
   const read = (form: TypedForm): Draft => {
-    const [as] = form.list("Known elsewhere as", readNetwork);
+    const [as] = form.list("Mapped range", readNetwork);
     const value = {
       ...(old && fieldsOf(POLICY_FIELDS.network, old)),
       cidr: form.one("Addresses", readNetwork),
@@ -221,8 +221,8 @@ export function NetworkForm({ state, name }: { readonly state: State; readonly n
       <Field label="Groups">
         <NameInput name="Groups" isList names={groupsOf(state.networks)} defaultValue={old?.groups.join(", ")} />
       </Field>
-      <Field label="Known elsewhere as" hint="Only if another site has the same addresses">
-        <input name="Known elsewhere as" defaultValue={old?.as} />
+      <Field label="Mapped range" hint="Only if another site has the same addresses">
+        <input name="Mapped range" defaultValue={old?.as} />
       </Field>
       <Field label="Masquerade" hint="Its servers see the gateway's address">
         <input name="Masquerade" type="checkbox" defaultChecked={old?.masquerade} />

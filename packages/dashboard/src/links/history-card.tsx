@@ -96,7 +96,7 @@ function SummaryTable(props: {
   );
   return (
     <Table
-      caption="History of the links"
+      caption="Link history"
       rows={props.survey.links}
       keyOf={keyOf}
       columns={[

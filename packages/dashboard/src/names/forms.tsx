@@ -84,7 +84,7 @@ export function ServerForm({ state, clusterDomain: { domain }, name }: FormProps
       <Field label="Name" hint={`Clients add .${domain}`}>
         <input name="Name" required readOnly={old !== undefined} placeholder="wiki" defaultValue={old?.name} />
       </Field>
-      <Field label="Addresses" hint="In a mapped network, the mapped ones">
+      <Field label="Addresses" hint="In a mapped network, use the mapped addresses">
         <input name="Addresses" required placeholder="10.21.0.10" defaultValue={old?.addresses.join(", ")} />
       </Field>
       <Field label="Description">
@@ -129,7 +129,7 @@ export function DomainForm({ state, clusterDomain, name }: FormProps) {
       <Field label="DNS servers" hint="Addresses or named servers">
         <NameInput name="DNS servers" required isList names={servers} defaultValue={old?.to.join(", ")} />
       </Field>
-      <Field label="Reverse zones" hint="They also name the networks' addresses">
+      <Field label="Reverse zones" hint="These servers also answer reverse (PTR) lookups for the networks">
         <input name="Reverse zones" type="checkbox" defaultChecked={old?.reverse} />
       </Field>
       <Field label="Description">
@@ -156,7 +156,7 @@ export function ClusterDomainForm({ clusterDomain }: Pick<FormProps, "clusterDom
   };
   return (
     <PolicyForm title="Cluster domain" etag={old.etag} read={read} back={BACK}>
-      <Field label="Domain" hint="The gateways answer for all of it, and never forward it">
+      <Field label="Domain" hint="The gateways are authoritative for this domain, and never forward it">
         <input name="Domain" required defaultValue={old.domain} />
       </Field>
     </PolicyForm>

@@ -46,7 +46,7 @@ export function NamesPage({ state, clusterDomain }: { readonly state: State; rea
       {problems.length > 0 && (
         <Folded items={problems}>
           {(some) => (
-            <ul class="problems" aria-label="Problems of the resolvers">
+            <ul class="problems" aria-label="Resolver problems">
               {some.map(({ text, severity }) => (
                 <li key={text} class={severity}>
                   {text}
@@ -103,7 +103,7 @@ export function NamesPage({ state, clusterDomain }: { readonly state: State; rea
           title="Gateways and devices"
           items={hosts}
           search={search}
-          empty="Each gateway and each device gets its name by itself."
+          empty="Gateways and devices get their names automatically."
           columns={[
             { head: "Name", cell: ({ full_name }) => full_name },
             { head: "Type", cell: ({ type }) => type, isExtra: true },
@@ -150,7 +150,8 @@ type NamesReply = Awaited<ReturnType<Client["listNames"]>>;
 const RESOLVERS_SHOWN = 12;
 
 function resolversText(resolvers: NamesReply["resolvers"]): string {
-  if (resolvers.length === 0) return "None. The gateways start theirs once the cluster has a server or a domain.";
+  if (resolvers.length === 0)
+    return "None. The gateways start their resolvers once you name a server or forward a domain.";
   const texts = resolvers.map(({ name, addresses }) => `${name} (${addresses.join(", ") || "only for its devices"})`);
   const more = texts.length > RESOLVERS_SHOWN ? ` and ${texts.length - RESOLVERS_SHOWN} more` : "";
   return texts.slice(0, RESOLVERS_SHOWN).join(", ") + more;

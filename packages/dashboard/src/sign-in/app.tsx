@@ -81,7 +81,7 @@ function Lease({ session: { lease, groups, sign_in_ends_at } }: { readonly sessi
     );
   if (groups.length === 0)
     return (
-      <Notice tone="bad" title="Your account is in no group that may connect.">
+      <Notice tone="bad" title="Your account is not in a group that is allowed to connect.">
         <p>Ask your administrator to add you, then sign in again.</p>
         <SignInLink>Sign in again</SignInLink>
       </Notice>

@@ -45,7 +45,10 @@ export function Devices(props: Props) {
           {count < devices_per_person ? (
             <AddDevice {...props} />
           ) : (
-            <p>You may have {countText(devices_per_person, "device")}. To add another, delete a device first.</p>
+            <p>
+              You have reached your limit of {countText(devices_per_person, "device")}. To add another, delete a device
+              first.
+            </p>
           )}
         </section>
       )}

@@ -21,8 +21,8 @@ export function HandOver({ file, onDone }: { readonly file: NewFile; onDone(): v
   return (
     <section class="card">
       <Heading>Set up {file.label}</Heading>
-      <Notice tone="warn" title="Do this now, and share the file with nobody.">
-        It contains the device's secret key. Only this page has the key, and forgets it when you leave.
+      <Notice tone="warn" title="Do this now, and do not share the file with anyone.">
+        It contains the device's secret key. The key exists only on this page, and is discarded when you leave.
       </Notice>
       <fieldset>
         <legend>What is this device?</legend>

@@ -66,7 +66,9 @@ export function useAction(): Action {
       (error: unknown) =>
         set({
           refusal:
-            error instanceof Refusal ? error : new Refusal(undefined, `This failed. Tell your administrator: ${error}`),
+            error instanceof Refusal
+              ? error
+              : new Refusal(undefined, `Something went wrong. Tell your administrator: ${error}`),
         }),
     );
   };

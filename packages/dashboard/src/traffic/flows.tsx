@@ -69,13 +69,13 @@ export function FlowsPage({ state }: { readonly state: State }) {
 
 function Found({ view, isRunning }: { readonly view: FlowsView; readonly isRunning: boolean }) {
   const rows = view.flows.map((flow, index) => ({ ...flow, index }));
-  const none = view.has_more ? "None of the newest flows matches." : "No logged flow matches.";
+  const none = view.has_more ? "None of the most recent flows match." : "No logged flow matches.";
   return (
     <>
       <Notes notes={flowNotes(view, exactTimeText)} />
       {rows.length === 0 && !isRunning && <p class="empty">{none}</p>}
       {rows.length > 0 && (
-        <Card title="Connections, the newest first">
+        <Card title="Connections, newest first">
           <List
             firstRows={ROWS}
             caption="Connections"

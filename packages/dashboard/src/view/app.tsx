@@ -119,7 +119,7 @@ function pageAt(path: string, state: State): Page {
 function namesPageAt(type: string, name: string, state: State): Page {
   const { clusterDomain } = state;
   if (clusterDomain === undefined)
-    return { title: "Names", content: <p class="empty">Names need the scope access.read.</p> };
+    return { title: "Names", content: <p class="empty">Viewing names requires the scope access.read.</p> };
   const props = { state, clusterDomain };
   if (type === "server") return { title: "Server", content: <ServerForm key={name} name={name} {...props} /> };
   if (type === "domain") return { title: "Domain", content: <DomainForm key={name} name={name} {...props} /> };

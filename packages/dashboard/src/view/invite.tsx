@@ -42,7 +42,7 @@ export function Invite({ state }: { readonly state: State }) {
             </ul>
           )}
           <Card title="The host">
-            <Field label="Name of the site" hint="Empty for the host's own name">
+            <Field label="Name of the site" hint="Leave empty to use the host name">
               <input
                 maxLength={128}
                 placeholder="lyon"
@@ -51,7 +51,7 @@ export function Invite({ state }: { readonly state: State }) {
             </Field>
           </Card>
           {hasScope(state, "access.write") && (
-            <Card title="Its LAN, if access rules should apply as soon as it joins">
+            <Card title="Its LAN (optional): access rules apply as soon as it joins">
               <div class="fields">
                 <Field label="Addresses" problem={refusal?.problemOf("cidr")}>
                   <input
@@ -67,7 +67,7 @@ export function Invite({ state }: { readonly state: State }) {
                   <input name="groups" disabled={!hasLan} />
                 </Field>
                 <Field
-                  label="Known elsewhere as"
+                  label="Mapped range"
                   hint="Only if another site has the same range"
                   problem={refusal?.problemOf("as")}
                 >

@@ -116,7 +116,7 @@ export class Page {
   async #route(visit: Visit): Promise<Reply> {
     const { request, path, address, session } = visit;
     if (!this.#requests.take(session?.personId ?? sourceOf(address), this.#nowMs()))
-      throw new Refusal("too_many_requests", "the visitor has exceeded the rate of requests");
+      throw new Refusal("too_many_requests", "the client has exceeded the request rate limit");
     checkSize(request);
     if (path.startsWith("/api/")) return this.#api(visit);
     const isRead = request.method === "GET" || request.method === "HEAD";
@@ -174,7 +174,7 @@ export class Page {
 
   async #finishTest(test: SignInTest, signIn: Promise<SignedIn>): Promise<Reply> {
     await this.#parts.trials.finish(test, signIn);
-    const body = "The test is over, and has enrolled nothing. Its results are in your terminal.\n";
+    const body = "The test is complete. No device was enrolled. The results are in your terminal.\n";
     return { status: 200, headers: { "content-type": "text/plain; charset=utf-8" }, body };
   }
 
@@ -203,7 +203,7 @@ export class Page {
     const { log } = this.#parts;
     const person = session.personId;
     if (!this.#changes.take(person, this.#nowMs()))
-      throw new Refusal("too_many_requests", "the person has exceeded the rate of changes");
+      throw new Refusal("too_many_requests", "the person has exceeded the rate limit for changes");
     const body = await readObject(request);
     const [, label, ending] = /^\/api\/devices\/([^/]+)(\/file)?$/.exec(path) ?? [];
     const devices = this.#devicesOf(session);

@@ -10,7 +10,7 @@ import { base } from "./operation.ts";
 export const policyName = readBy(readName, z.string());
 
 function readDescription(given: unknown): Reading<string | undefined> {
-  if (typeof given !== "string") return { ok: false, problem: "is not a text: put it in quotes" };
+  if (typeof given !== "string") return { ok: false, problem: "is not a string: put it in quotes" };
   if (/\p{Surrogate}/u.test(given)) return { ok: false, problem: "has an unpaired surrogate" };
   if ([...given].length > MOST.description)
     return { ok: false, problem: `is longer than ${MOST.description} characters` };
