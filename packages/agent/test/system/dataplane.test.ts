@@ -163,7 +163,7 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
 
     ip(`-n ${b.name} address add 10.232.0.1/24 dev lo`);
     expect(await trace(a, { ...client, destination: "10.232.0.1" })).toEqual(
-      [...carried.slice(0, 3), /^exit failing: b does not let it out/].map(matching),
+      [...carried.slice(0, 3), /^exit failing: b does not allow it/].map(matching),
     );
     expect(await trace(b, { ...client, destination: "10.232.0.1", service_id: serviceId as Service["id"] })).toEqual([
       expect.stringMatching(/^exit failing: the destination 10\.232\.0\.1 is this host itself/),

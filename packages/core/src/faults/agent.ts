@@ -45,7 +45,7 @@ export const AGENT_FAULTS = {
     `${count} stored records have no valid signature, such as ${example}: the database was changed or is damaged; restore it from a backup`,
   peer_left: () => "this peer has left its cluster permanently",
   peer_revoked: ({ by, reason }: Facts<"by" | "reason">) => `this peer was revoked by ${by}: ${reason}`,
-  peer_not_admitted: () => "no valid decision makes this peer a member any more: add it again",
+  peer_not_admitted: () => "this peer no longer has a valid admission to the cluster: add it again",
   peer_cloned: ({ at }: Facts<"at">) =>
     `another running host used this peer's key at ${at}: stop one of them. If that host is not yours, the key was stolen: delete this peer from another peer, and invite this host again`,
   clock_fell_back: ({ by }: Facts<"by">) => `this host's clock has jumped backwards (${by}): check it, and use NTP`,

@@ -9,7 +9,8 @@ export const CLUSTER_FAULTS = {
     `${name} is down${seen && `, last seen ${seen}`}${affects && `. It affects ${affects}`}. If it is lost: arctic peers replace ${name}`,
   agent_down: ({ name }: Facts<"name">) => `${name} carries traffic, but its agent is down: start arctic-agent there`,
   peer_silent: ({ error }: Facts<"error">) => `it did not answer (${error}): see systemctl status arctic-agent there`,
-  peer_not_asked: () => "it was not asked: this host has no operator's secret. Run this command where arctic init ran",
+  peer_not_asked: () =>
+    "it was not queried: this host has no operator's secret. Run this command where arctic init ran",
 
   license_expires: ({ at }: Facts<"at">) => `the license expires at ${at}: renew it`,
   license_in_grace: ({ at }: Facts<"at">) => `the license expired at ${at}: renew it before its grace period ends`,

@@ -5,7 +5,7 @@ import { type Facts, type FaultTable, lookUp } from "./table.ts";
 /** What happens if the data plane lacks a capability (capabilities(7)). */
 export const WITHOUT_CAPABILITY = {
   CAP_CHOWN: "the control socket cannot belong to the agent's group",
-  CAP_KILL: "worker processes cannot be ended",
+  CAP_KILL: "worker processes cannot be terminated",
   CAP_SETGID: "worker processes run as root",
   CAP_SETUID: "worker processes run as root",
   CAP_SETPCAP: "worker processes keep all capabilities",
@@ -50,13 +50,14 @@ const MISSING_MODULE = {
   no_program: ({ program, debian_package, effect }: ModuleFacts<"program" | "debian_package">) => {
     const without = lookUp(WITHOUT_MODULE, effect);
     return (
-      without && `this host has no program ${program}. Without it, ${without}: install the package ${debian_package}`
+      without &&
+      `${program} is not installed on this host. Without it, ${without}: install the package ${debian_package}`
     );
   },
 };
 
 const MISSING_WIREGUARD = {
-  no_wg: () => "this host has no program wg: install the package wireguard-tools and restart arctic-dataplane",
+  no_wg: () => "wg is not installed on this host: install the package wireguard-tools and restart arctic-dataplane",
   no_wireguard: () =>
     "this host's kernel has no WireGuard: install the package wireguard-go and restart arctic-dataplane",
 };
@@ -69,7 +70,7 @@ export const objectMissing = ({ command, more, error }: Facts<"command" | "more"
   `the kernel lacks "${command}"${more === "0" ? "" : ` (and ${more} more)`}${error && `: ${error}`}`;
 
 const devicesCannotConnect = (why: string, port: string): string =>
-  `devices cannot connect: ${why}. If another program has UDP port ${port}, set ARCTIC_DEVICE_PORT`;
+  `devices cannot connect: ${why}. If another program uses UDP port ${port}, set ARCTIC_DEVICE_PORT`;
 
 const nearlyFull =
   (table: string) =>
@@ -130,16 +131,15 @@ export const HOST_FAULTS = {
   clock_not_kept: () =>
     "no time service synchronises this host's clock, and a wrong clock makes peers refuse its records: timedatectl set-ntp true, or install chrony",
   disk_low: ({ free_mib }: Facts<"free_mib">) =>
-    `the disk with the data plane's state has only ${free_mib} MiB left, and a restart waits for the agent when it is full: free some space`,
+    `the disk with the data plane's state has only ${free_mib} MiB left. If it fills up, a restarted data plane must wait for the agent: free some space`,
   client_over_share: {
     rate: (facts: Facts<"client" | "per_second">) =>
-      overShare(facts, `has tried over ${facts.per_second} TCP connections a second, as a scan does`),
+      overShare(facts, `has tried over ${facts.per_second} TCP connections a second, which looks like a port scan`),
     attempts: (facts: Facts<"client">) =>
-      overShare(facts, "has had more than its share of unanswered TCP connections, as a scan does"),
+      overShare(facts, "has exceeded its quota of unanswered TCP connections, which looks like a port scan"),
     accept_queue: (facts: Facts<"client">) =>
       overShare(facts, "has opened TCP connections faster than the proxy accepts them"),
-    descriptors: (facts: Facts<"client">) => overShare(facts, "has held more than its share of open TCP connections"),
-    memory: (facts: Facts<"client">) =>
-      overShare(facts, "has had more than its share of data waiting for slow readers"),
+    descriptors: (facts: Facts<"client">) => overShare(facts, "has exceeded its quota of open TCP connections"),
+    memory: (facts: Facts<"client">) => overShare(facts, "has exceeded its quota of data buffered for slow readers"),
   },
 } satisfies FaultTable;

@@ -17,8 +17,8 @@ export const NAME_FAULTS = {
     unmapped_address: ({ address, network, mapped }: Facts<"address" | "network" | "mapped">) =>
       `it is forwarded to ${address} in the mapped network ${network}: use the mapped address ${mapped}`,
     gateway_outdated: ({ gateway, address }: Facts<"gateway" | "address">) =>
-      `${gateway}, the gateway of ${address}, does not know forwarded domains: upgrade Arctic there`,
+      `${gateway}, the gateway of ${address}, does not support forwarded domains: upgrade Arctic there`,
     gateway_without_address: ({ gateway }: Facts<"gateway">) =>
-      `the gateway ${gateway} has no address in its networks from which to ask the servers: add a network for one of its addresses with arctic networks add`,
+      `the gateway ${gateway} has no source address in its networks for querying the DNS servers: add a network for one of its addresses with arctic networks add`,
   },
 } satisfies FaultTable;

@@ -20,7 +20,7 @@ export const NETWORK_FAULTS = {
     disabled: ({ link }: Facts<"link">) => `${link}, the interface to its network, is down: ip link set ${link} up`,
   },
   twin_reaches_more: () =>
-    "another gateway reaches machines of this network that this host cannot: check its port at the switch",
+    "this gateway cannot reach hosts on the LAN that another gateway can reach: check its switch port",
   lan_not_probed: ({ error }: Facts<"error">) =>
     `this gateway cannot probe its LAN, so it may not fail over to the other gateway: ${error}`,
 } satisfies FaultTable;

@@ -30,7 +30,7 @@ export const PATH_FAULTS = {
       `service ${service}: routing loop: at ${at}, a connection to ${destination} went to ${peer_name} and came back. ${LOOP_ADVICE}`,
   },
   replies_lost: ({ machine, router, network }: Facts<"machine" | "router" | "network">) =>
-    `no reply from ${network} has returned, although ${machine} is present and got requests from other sites. Unless its own firewall drops them, its replies get lost at the router ${router}. To bypass the router: arctic networks update ${network} --masquerade`,
+    `no reply from ${network} has returned, although ${machine} is up and received requests from other sites. Unless its own firewall drops them, its replies get lost at the router ${router}. To bypass the router: arctic networks update ${network} --masquerade`,
   uplink_unusable: {
     absent: () => "this host has no such interface; it is used when it appears",
     disabled: ({ link }: Facts<"link">) => `the interface is administratively down: ip link set ${link} up`,
@@ -39,7 +39,7 @@ export const PATH_FAULTS = {
     no_route: () => "no route uses the interface: give it a default route",
     address_shared: ({ other_link, address }: Facts<"other_link" | "address">) =>
       `${other_link} has the address ${address}, too, so replies could not be told apart: give one of the modems a different subnet`,
-    no_udp: () => "peers answer TCP on it, but no UDP: let UDP pass to their tunnel ports",
+    no_udp: () => "peers answer over TCP on this uplink, but not over UDP: allow UDP to their tunnel ports",
     no_peer_answers: () => "no peer answers on any uplink, so the state of this one is unknown",
     no_answer: () => "peers answer on another uplink, but not on this one: check its connection and its default route",
   },

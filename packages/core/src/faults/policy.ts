@@ -163,7 +163,7 @@ export const POLICY_FAULTS = {
       `it does not reach the gateway ${gateway}, which is too old for such rules: upgrade Arctic there, both agent and data plane`,
   },
   rule_target_hidden: ({ from, to, cidr }: Facts<"from" | "to" | "cidr">) =>
-    `it cannot lead from ${from} to ${to}, because ${cidr} is also at the clients' own site: map ${to} too, with arctic networks update ${to} --as CIDR`,
+    `it cannot connect ${from} to ${to}, because ${cidr} is also used at the clients' own site: map ${to} too, with arctic networks update ${to} --as CIDR`,
   rule_keeps_proxy: ({ gateways }: Facts<"gateways">) =>
     `its TCP still goes through the proxy to and from ${gateways}: upgrade Arctic there, both agent and data plane`,
   rule_ipv6_bypass: ({ from, prefix, to, command }: Facts<"from" | "prefix" | "to" | "command">) =>

@@ -4,13 +4,13 @@ import type { Facts, FaultTable } from "./table.ts";
 export const RESOLVER_FAULTS = {
   resolver_failed: {
     no_program: () =>
-      "it resolves no names, because it has no program dnsmasq: install the package dnsmasq-base (dnsmasq on Fedora and RHEL)",
+      "it resolves no names, because dnsmasq is not installed: install the package dnsmasq-base (dnsmasq on Fedora and RHEL)",
     not_started: ({ error }: Facts<"error">) =>
       `it resolves no names, because dnsmasq does not start (${error}): remove the cause, and Arctic starts dnsmasq again`,
     wrong_answer: ({ server }: Facts<"server">) =>
       `it does not resolve the cluster's names at ${server}: check that no firewall blocks port 61053 on the host, and that AppArmor or SELinux lets dnsmasq read its files`,
     upstreams_fail: ({ servers }: Facts<"servers">) =>
-      `it resolves no public names through ${servers}: repair those servers, or name others in ARCTIC_DNS_UPSTREAMS`,
+      `it resolves no public names through ${servers}: fix those servers, or specify others in ARCTIC_DNS_UPSTREAMS`,
     zone_fails: ({ domain }: Facts<"domain">) =>
       `it resolves no names in ${domain}: make that domain's servers answer the gateways, or choose others with arctic names forward ${domain} --to ADDRESS`,
     dataplane_outdated: () =>
@@ -20,7 +20,7 @@ export const RESOLVER_FAULTS = {
   },
   /** `domains` is a list with spaces between the names. */
   resolver_port_taken: ({ address, domains, port }: Facts<"address" | "domains" | "port">) =>
-    `another program has port 53 at ${address}, and its clients do not get Arctic's names: make it forward them to 127.0.0.1 port ${port}. For dnsmasq, add the line server=/${domains.replaceAll(" ", "/")}/127.0.0.1#${port}; docs/tasks/names.md has the lines for other programs`,
+    `another program listens on port 53 at ${address}, and its clients do not get Arctic's names: make it forward them to 127.0.0.1 port ${port}. For dnsmasq, add the line server=/${domains.replaceAll(" ", "/")}/127.0.0.1#${port}; docs/tasks/names.md has the lines for other programs`,
   /** `via` is the id of the server's gateway. It is empty if the server is at the reporting site. */
   forwarder_down: ({ domain, server }: Facts<"domain" | "server" | "via">) =>
     `the DNS server ${server} does not answer queries for ${domain}: start it, let its firewall accept port 53 from the gateways, or choose another server with arctic names forward ${domain} --to ADDRESS`,

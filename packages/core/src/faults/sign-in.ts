@@ -21,7 +21,7 @@ const PROVIDER_FAILED = {
   reply_invalid: ({ error }: Facts<"error">) => `the provider's reply is not valid (${error})`,
   clock_skew: () => "the provider's clock and this host's clock differ by over five minutes: set them, and use NTP",
   groups_omitted: () =>
-    "the provider omits the groups of a person who has too many: let it send only the groups that are assigned to the application",
+    "the provider omits the groups claim for people in too many groups: configure it to send only the groups that are assigned to the application",
 };
 
 export const SIGN_IN_FAULTS = {
@@ -29,7 +29,7 @@ export const SIGN_IN_FAULTS = {
   provider_failed: PROVIDER_FAILED,
   sign_in_provider_failed: framed(
     PROVIDER_FAILED,
-    (_, why) => `sign-ins or renewals fail, and leases last only until their end, because ${why}`,
+    (_, why) => `sign-ins or renewals fail, so leases will expire, because ${why}`,
   ),
   sign_in_lock_out: {
     many_refused: ({ count }: Facts<"count">) =>

@@ -93,7 +93,7 @@ export const SETTINGS = [
     flag: "dns-lans",
     env: "ARCTIC_DNS_LANS",
     fallback: "",
-    help: "further local LANs that the resolver serves: comma-separated CIDRs",
+    help: "additional local LANs that the resolver serves: comma-separated CIDRs",
   },
   {
     flag: "own-traffic",

@@ -73,7 +73,7 @@ test.each([
   [["--exit-allow-host", "10.0.0.1@tcp drop"], "--exit-allow-host: 10.0.0.1@tcp drop has a protocol that is not"],
   [["--uplinks", "eth0,eth0:backup"], "--uplinks: eth0,eth0:backup lists eth0 twice"],
   [["--uplinks", "wwan0:backup"], "--uplinks: wwan0:backup lists only backups"],
-  [["--uplinks", "eth0,wwan0:spare"], "has the item wwan0:spare, which has a word other than backup"],
+  [["--uplinks", "eth0,wwan0:spare"], "has the item wwan0:spare, which has an unknown suffix"],
   [["--uplinks", "eth0 wan2"], "--uplinks: eth0 wan2 is not an interface name"],
   [["--log-format", "xml"], "--log-format: xml is not json or text"],
   [["--surprise"], "Unknown option '--surprise': see arctic-dataplane --help"],

@@ -128,7 +128,7 @@ async function tcpHop(
   if (outcome === "refused" && own === "accepted")
     return unknown(
       "destination",
-      `${to} accepts its gateway. It resets the client's SYN, or this host does not track that SYN`,
+      `${to} accepts connections from its gateway. It resets the client's SYN, or this host does not track that SYN`,
     );
   if (outcome === "refused") return refused;
   if (client !== undefined && own !== "silent") {

@@ -212,18 +212,14 @@ export function hopsOfProbe(
   client?: IpAddress,
 ): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
-  const ifSilent = `is the host up, and do its answers lead back to ${exit}?${client ? ` If they take another router (an asymmetric route), ${routeBackText(client, exit)}` : ""}`;
+  const ifSilent = `is the host up, and do its answers lead back to ${exit}?${client ? ` If they go through another router (an asymmetric route), ${routeBackText(client, exit)}` : ""}`;
   if (outcome.type === "no_link")
     return [
       failing("link", `no link to ${exit}: ${outcome.reason}. TCP must pass to its Pegasus port (61000 by default)`),
     ];
   const link = ok("link", `${exit} answers over the link`);
   if (outcome.type === "connected")
-    return [
-      link,
-      ok("exit", `${exit} lets it out`),
-      ok("destination", `${to} accepted it after ${outcome.afterMs} ms`),
-    ];
+    return [link, ok("exit", `${exit} allows it`), ok("destination", `${to} accepted it after ${outcome.afterMs} ms`)];
   if (outcome.type === "silent")
     return [
       link,
@@ -233,9 +229,9 @@ export function hopsOfProbe(
   const { code } = outcome;
   if (code === "link_lost" || code === "stopping" || code === "overloaded")
     return [failing("link", `${exit} dropped it (${code.replace("_", " ")}): try again`)];
-  if (code === "not_admitted" || code === "cancelled") return [link, failing("exit", `${exit} does not let it out`)];
+  if (code === "not_admitted" || code === "cancelled") return [link, failing("exit", `${exit} does not allow it`)];
   const failure = code === "connect_timeout" ? `did not answer the exit: ${ifSilent}` : CONNECT_FAILURES[code];
-  return [link, ok("exit", `${exit} lets it out`), failing("destination", `${to} ${failure}`)];
+  return [link, ok("exit", `${exit} allows it`), failing("destination", `${to} ${failure}`)];
 }
 
 const CONNECT_FAILURES: Readonly<Record<Exclude<Extract<ResetCode, `connect_${string}`>, "connect_timeout">, string>> =
@@ -243,7 +239,7 @@ const CONNECT_FAILURES: Readonly<Record<Exclude<Extract<ResetCode, `connect_${st
     connect_refused: "refused the connection: does a server listen there?",
     connect_unreachable:
       "cannot be reached from the exit: the exit has no route to it, or the host is down. Check: ip route get ADDRESS",
-    connect_failed: "could not be connected to: the log of arctic-dataplane at the exit says why",
+    connect_failed: "could not be reached: see the log of arctic-dataplane at the exit",
   };
 
 function tunnelHop(service: PlanService, connection: TracedConnection, context: TraceContext): Hop {

@@ -59,7 +59,8 @@ function parsePrivateKey(text: string, file: string): KeyObject {
 
 async function checkFolder(folder: string): Promise<void> {
   const { mode, uid } = await stat(folder);
-  if ((mode & 0o077) !== 0) throw new Error(`${folder} is open to others (${octal(mode)}); run: chmod 700 ${folder}`);
+  if ((mode & 0o077) !== 0)
+    throw new Error(`${folder} is accessible to other users (${octal(mode)}); run: chmod 700 ${folder}`);
   if (uid !== process.getuid?.())
     throw new Error(`${folder} belongs to uid ${uid}; run: chown ${process.getuid?.()} ${folder}`);
 }
@@ -75,7 +76,7 @@ async function readRegular(file: string, mode: number): Promise<string | undefin
     const found = await handle.stat();
     if (!found.isFile()) throw new Error(`${file} is not a regular file; remove it`);
     if (found.uid !== process.getuid?.())
-      throw new Error(`${file} belongs to uid ${found.uid}; it may have been seen by others`);
+      throw new Error(`${file} belongs to uid ${found.uid}; other users may have read it`);
     if ((found.mode & 0o777 & ~mode) !== 0) {
       throw new Error(`${file} has mode ${octal(found.mode)}; run: chmod ${octal(mode)} ${file}`);
     }
@@ -91,7 +92,7 @@ async function openNoFollow(file: string): Promise<FileHandle | undefined> {
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code === "ENOENT") return undefined;
-    if (code === "ELOOP") throw new Error(`${file} is a symbolic link; put the file itself there`);
+    if (code === "ELOOP") throw new Error(`${file} is a symbolic link; replace it with a regular file`);
     throw error;
   }
 }

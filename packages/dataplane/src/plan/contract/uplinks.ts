@@ -31,7 +31,7 @@ function readUplink(given: unknown): Reading<UplinkSetting> {
   if (!/^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,14}$/.test(name))
     return { ok: false, problem: "is not an interface name: ip link lists them" };
   if (words.length > 0 && foldedWord(words.join(":")) !== "backup")
-    return { ok: false, problem: "has a word other than backup after its colon" };
+    return { ok: false, problem: "has an unknown suffix: only :backup is allowed" };
   return { ok: true, value: { name, isBackup: words.length > 0 } };
 }
 

@@ -69,7 +69,7 @@ describeUnlessMissing(missing, "a client that exceeds its share of Pegasus", () 
     expect(await countWorking(holder, "all")).toBe(HELD);
     expect((await flows()).flows_open).toBeLessThan(CAPACITY);
     expect(await isProxied(NEIGHBOUR)).toBe(true);
-    expect(await namedClients("a")).toMatch(/^the client 10\.71\.1\.2 has held more than its share of open[^\n]*$/);
+    expect(await namedClients("a")).toMatch(/^the client 10\.71\.1\.2 has exceeded its quota of open[^\n]*$/);
     await holder.end("SIGKILL");
     await expect.poll(() => isProxied("10.71.1.2"), { interval: 1000 }).toBe(true);
   });
@@ -97,7 +97,7 @@ describeUnlessMissing(missing, "a client that exceeds its share of Pegasus", () 
     const tunnelled = async () => (await pair.service("b", SERVICE_ROUTED)).tempest.packets_in;
     const before = await tunnelled();
     busyClient = pair.world.start("client", ...PROGRAM, "scan", "10.71.1.5", SERVER);
-    await expect.poll(() => namedClients("a")).toMatch(/the client 10\.71\.1\.5 .* as a scan does/);
+    await expect.poll(() => namedClients("a")).toMatch(/the client 10\.71\.1\.5 .* which looks like a port scan/);
     await expect.poll(tunnelled).toBeGreaterThan(before + 1000);
     expect(await isProxied(NEIGHBOUR)).toBe(true);
     expect(await namedClients("a")).not.toContain(NEIGHBOUR);
