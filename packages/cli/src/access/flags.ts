@@ -24,7 +24,7 @@ export const cidrFlag = flagReadBy(readNetwork);
 
 export const descriptionFlag = Flags.string({
   helpValue: "TEXT",
-  summary: "A note for people, of at most 200 characters. An empty text removes it.",
+  summary: "Free-form description of up to 200 characters. An empty value removes it.",
 });
 
 /** Returns the field that `--description` sets. An empty text sets the field to `undefined`. */
@@ -84,7 +84,7 @@ export const ruleFlags = (required: boolean) => ({
   "open-gateways": Flags.boolean({
     allowNo: true,
     summary:
-      "Whether a single address in --to reaches the gateway that has it. Default: yes for an address that is new in the rule.",
+      "Whether a gateway's own address in --to allows access to the gateway itself. Default: yes for an address that is new in the rule.",
   }),
   expires: Flags.string({
     helpValue: "TIME",

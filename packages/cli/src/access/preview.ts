@@ -15,7 +15,7 @@ const SHOWN_IN_PLAN = 50;
 export const FUTURE_PEER = `peer_${"0".repeat(26)}` as PeerId;
 
 export const dryRunFlags = {
-  "dry-run": Flags.boolean({ summary: "Say what the change would do, and change nothing." }),
+  "dry-run": Flags.boolean({ summary: "Show what the change would do, without applying it." }),
 };
 
 /**

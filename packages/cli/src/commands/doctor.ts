@@ -41,7 +41,7 @@ export default class Doctor extends ClusterCommand {
     if (hub !== undefined)
       say(
         oneLine(
-          `Note: the other members can dial only ${hub.name}, which has no DNS name, so a new address would strand them. To give it one: arctic peers update ${hub.name} --address NAME:8080`,
+          `Note: the other members can dial only ${hub.name}, which has no DNS name, so they would lose contact if its address changed. To give it one: arctic peers update ${hub.name} --address NAME:8080`,
         ),
       );
     const routed = cluster.networks?.filter(dependsOnRouter).map(({ name }) => name) ?? [];

@@ -59,7 +59,7 @@ export default class Join extends PolicyCommand {
     }),
     ...siteFlags,
     "dry-run": Flags.boolean({
-      summary: "Say what --network would do, and leave the ticket unused. Needs a credential.",
+      summary: "Show what --network would do, and leave the ticket unused. Needs a credential.",
       dependsOn: ["network"],
     }),
   };

@@ -55,7 +55,7 @@ function checkAsFarAsPossible(
   try {
     const checked = checkCompose(isPartial ? shortened(value, maxEntries) : value, isGroup);
     if (!isPartial || "issues" in checked) return { checked, isPartial };
-    const message = "has too many mistakes to list, late in a long list";
+    const message = "has too many errors to list";
     return { checked: { issues: [{ path: [], message }] }, isPartial };
   } catch (error) {
     if (!(error instanceof RangeError) || maxEntries <= 1) throw error;

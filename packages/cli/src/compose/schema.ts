@@ -217,7 +217,7 @@ function limitIssues({ services }: Compose): Issue[] {
     countByPeer.set(service.source_peer, count);
     const message =
       count === LIMITS.servicesPerPeer + 1
-        ? `is one too many: a peer is the source of at most ${LIMITS.servicesPerPeer} services`
+        ? `exceeds the limit: a peer is the source of at most ${LIMITS.servicesPerPeer} services`
         : sizeProblemOfNew(serviceFields(service));
     return message === undefined ? [] : [{ path: ["services", index], message }];
   });

@@ -54,7 +54,7 @@ function yamlIn(text: string, path: string) {
     const file = parseYaml(text, "core");
     return { ...file, value: (file.document.toJS() ?? {}) as Partial<Config> };
   } catch (error) {
-    if (error instanceof ReferenceError) throw malformed(path, "an alias has no anchor, or repeats too much");
+    if (error instanceof ReferenceError) throw malformed(path, "an alias has no anchor, or expands to too many values");
     if (!(error instanceof YamlError)) throw error;
     // Avoid the parser's own message, which quotes the file and so can reveal secrets.
     throw malformed(`${path}:${error.position.line}:${error.position.col}`, error.message);

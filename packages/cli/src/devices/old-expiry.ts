@@ -17,7 +17,7 @@ export async function expiryBeforeSuspension(client: Client, device: Device): Pr
   throw new Failure(
     EXIT.general,
     "NOT_FOUND",
-    `the answering peer's history does not say when ${device.name} was to expire. Nothing was changed.`,
+    `the answering peer's history does not include the expiry of ${device.name}. Nothing was changed.`,
     { next: `Give the expiry, such as 30d or never: arctic devices resume ${device.name} --expires TIME` },
   );
 }

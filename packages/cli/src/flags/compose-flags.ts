@@ -11,7 +11,7 @@ import { KCP_NOTICE } from "../view/services.ts";
 export const fileFlag = Flags.string({
   char: "f",
   helpValue: "FILE",
-  summary: "Compose file, like the argument.",
+  summary: "Compose file. Same as the positional argument.",
 });
 
 export const fileArgs = {

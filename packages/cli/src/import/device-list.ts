@@ -121,6 +121,6 @@ function columnsOf({ line, cells }: CsvRecord): (Column | undefined)[] {
   if (unknown !== undefined)
     throw mistakeAt(line, `the column "${unknown}" is unknown: remove it, or use one of ${COLUMNS.join(", ")}`);
   const twice = columns.find((column, at) => column !== undefined && columns.indexOf(column) < at);
-  if (twice !== undefined) throw mistakeAt(line, `two columns stand for ${twice}`);
+  if (twice !== undefined) throw mistakeAt(line, `more than one column specifies ${twice}`);
   return columns;
 }

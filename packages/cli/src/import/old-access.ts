@@ -23,7 +23,7 @@ export function oldAccessLines(target: ImportTarget): string[] {
   const internet = networks.find(({ cidr }) => cidr === "0.0.0.0/0")?.name;
   const newInternet = freeName("internet", [...names, ...servers]);
   return [
-    ...section("The import adds no rule. For the access of a WireGuard server without a firewall:", [
+    ...section("The import adds no rule. To allow the same access as a WireGuard server without a firewall:", [
       `access allow --from ${group} --to ${[...all, group, ...host].join()}`,
       ...all.map(() => `access allow --from all --to ${group}`),
     ]),

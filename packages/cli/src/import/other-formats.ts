@@ -6,8 +6,8 @@ const SHOWCONF =
   "While the interface is up, run wg showconf INTERFACE >wg0.conf, add the server's Address below [Interface], and import that file";
 
 const FORMATS: readonly (readonly [pattern: RegExp, text: string])[] = [
-  [/^\s*\[(NetDev|WireGuardPeer)\]/, `this is a file of systemd-networkd. ${SHOWCONF}`],
-  [/^\s*\[wireguard(-peer\..*)?\]/, `this is a connection of NetworkManager. ${SHOWCONF}`],
+  [/^\s*\[(NetDev|WireGuardPeer)\]/, `this is a systemd-networkd file. ${SHOWCONF}`],
+  [/^\s*\[wireguard(-peer\..*)?\]/, `this is a NetworkManager connection profile. ${SHOWCONF}`],
   [
     /^\s*(config\s+['"]?wireguard_|option\s+proto\s+['"]?wireguard|network\.\S+\.proto=['"]?wireguard)/,
     `this is OpenWrt's configuration. ${SHOWCONF}`,

@@ -134,7 +134,8 @@ function sectionsOf(lines: readonly string[]): Section[] {
     checkCount(sections.length - 1);
     const section = sections.at(-1);
     // Text above the first section is a title, unless it is a setting.
-    if (section === undefined && content.includes("=")) throw mistakeAt(line, "this setting stands before [Interface]");
+    if (section === undefined && content.includes("="))
+      throw mistakeAt(line, "this setting appears before [Interface]");
     if (type === undefined) section?.settings.push(...settingOf(content, line, section));
     if (section !== undefined) section.lastLine = line;
   }

@@ -78,7 +78,7 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
     }
     const { address, routed } = addressesOf(client, file);
     const holder = holderByAddress.get(address ?? "");
-    if (holder !== undefined) throw mistakeAt(line, `this peer has the address ${address}, and so has ${holder}`);
+    if (holder !== undefined) throw mistakeAt(line, `this peer's address ${address} is also used by ${holder}`);
     if (address !== undefined) holderByAddress.set(address, `the peer in line ${line}`);
     const taken = address === undefined ? undefined : lanWith(address, lasting, target);
     if (taken !== undefined)

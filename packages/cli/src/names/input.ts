@@ -48,7 +48,7 @@ export async function withShortNames<T extends Partial<Pick<RuleInput, "from" | 
 
 export const aliasFlag = listFlag(
   "NAMES",
-  "Full names or wildcards for the same addresses, such as wiki.example.org. An empty text removes them.",
+  "Full names or wildcards for the same addresses, such as wiki.example.org. An empty value removes them.",
 );
 
 /** Returns the field that `--alias` sets. Throws a Failure. */

@@ -20,7 +20,7 @@ const TASKS: Readonly<Record<string, readonly Task[]>> = {
     ["sign-in setup", "Let people enrol their own devices"],
     ["people list|block", "See who has signed in, and lock a person out"],
   ],
-  "WATCH AND REPAIR": [
+  "MONITOR AND TROUBLESHOOT": [
     ["status, doctor", "Show what is wrong, and what to do about it"],
     ["trace", "Test a connection hop by hop"],
     ["top, flows", "Show the traffic, now and earlier"],

@@ -53,7 +53,7 @@ const nextSteps: Readonly<Record<string, string | undefined>> = {
     "joined another cluster, use that cluster's configuration.",
   TOKEN_EXPIRED: "Get a new token, or run the command without --token.",
   FORBIDDEN:
-    "Ask an admin for a credential with that scope. The role viewer reads everything, and the role operator also changes it.",
+    "Ask an admin for a credential with that scope. The viewer role can read everything, and the operator role can also make changes.",
   API_INTERNAL_ONLY: "Send the request to another peer with --url, and select this peer with --peer.",
   NOT_BOOTSTRAPPED:
     "To create a cluster there: arctic init on that host. To add it to a cluster: arctic peers invite on a member.",

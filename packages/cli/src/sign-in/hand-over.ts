@@ -25,7 +25,7 @@ export async function handOverPeople(client: Client, oldId: PeerId, heir?: PeerI
   const isListed = (id: PeerId) => id !== oldId && delegation.gateways.some(({ peer_id }) => peer_id === id);
   const peer_id = heir ?? failoverOf(await client.allFailovers(), oldId)?.peer_ids.find(isListed);
   const lost = "the old gateway's people must enrol their devices again";
-  if (peer_id === undefined) return warn([`the license has no seat for both hosts, so ${lost}.`]);
+  if (peer_id === undefined) return warn([`the license's peer limit does not allow both hosts, so ${lost}.`]);
   if (!isListed(peer_id)) {
     if (delegation.gateways.length === DELEGATION_LIMITS.gateways)
       return warn([`the delegation has no room for both hosts, so ${lost}.`]);

@@ -9,7 +9,8 @@ const LIMIT_MS = 10_000;
 /** Checks the page's certificate against Node's and this host's authorities. Does not reject. */
 export function checkCertificate(page: string): Promise<SignInCheck> {
   const name = "certificate";
-  if (page.startsWith("http:")) return Promise.resolve({ name, text: "the page is on loopback, and needs none" });
+  if (page.startsWith("http:"))
+    return Promise.resolve({ name, text: "the page is on loopback, and needs no certificate" });
   const ca = [...getCACertificates("default"), ...getCACertificates("system")];
   // The request has no secret, and the result of the verification is reported.
   const options = { ca, rejectUnauthorized: false, agent: false, signal: AbortSignal.timeout(LIMIT_MS) };

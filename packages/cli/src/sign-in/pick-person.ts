@@ -27,7 +27,7 @@ export function pickPerson(people: readonly Person[], text: string): Person {
       next: "See arctic people list. People appear there after their first sign-in.",
     });
   if (second === undefined) return first;
-  throw new Failure(EXIT.general, "AMBIGUOUS", `"${text}" stands for ${found.length} people. Use the id.`, {
+  throw new Failure(EXIT.general, "AMBIGUOUS", `"${text}" matches ${found.length} people. Use the id.`, {
     next: oneLine(found.map(({ id, name, devices }) => `${id} (${[name, ...devices].join(", ")})`).join("; ")),
     details: { candidates: found.map(({ id, name }) => ({ id, name })) },
   });

@@ -71,7 +71,7 @@ export function flowsText(view: FlowsView, paint: Paint): string {
     { head: "download", cell: ({ bytes_received }) => bytesText(bytes_received), align: "right" },
     { head: "upload", cell: ({ bytes_sent }) => bytesText(bytes_sent), align: "right" },
   ];
-  const none = view.has_more ? "None of the newest flows matches." : "No logged flow matches.";
+  const none = view.has_more ? "None of the most recent flows match." : "No logged flow matches.";
   const listed = view.flows.length === 0 ? none : table(columns, view.flows, paint);
   const more = view.has_more ? "\nThere are older flows: raise --limit, or narrow the search with --until." : "";
   return [listed + more, "", ...noteLines(flowNotes(view, timeText), paint)].join("\n").trimEnd();

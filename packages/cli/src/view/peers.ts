@@ -75,7 +75,10 @@ export function peerFields(peer: Peer, now: number): string {
     ["path", peer.path === "relayed" ? `relayed by ${peer.relay_id}` : peer.path],
     ["udp", peer.udp_over_tcp === true ? "over TCP, because UDP does not pass between the hosts" : undefined],
     ["relay", peer.is_relay ? "yes: it relays traffic between members that cannot reach each other" : undefined],
-    ["metered", peer.is_metered === true ? "yes: while it is idle, a failure shows within two minutes" : undefined],
+    [
+      "metered",
+      peer.is_metered === true ? "yes: while it is idle, a failure is detected within two minutes" : undefined,
+    ],
     ["revoked", revocationText(peer)],
     ["created", peer.created_at],
     ["agent", peer.is_follower === true ? "none: it embeds core, and follows the cluster" : peer.agent_version],

@@ -25,7 +25,7 @@ test.each([
   ["--uses 0", "--uses"],
   ["--uses 1001", "--uses"],
   ["--uses 2 --expires soon", "--expires"],
-  ["--uses 2 --expires never", "has to expire"],
+  ["--uses 2 --expires never", "must have an expiry"],
   ["--uses 2 --expires 2001-01-01", "has passed"],
   ["--uses 2 --network 10.2.0.0/24", "cannot be combined"],
 ])("peers invite %s is refused", async (flags, reason) => {

@@ -20,7 +20,10 @@ export default class AccessAllow extends PolicyCommand {
     "arctic access allow --name repair --from vendor --to hq --ports ssh --expires 8h",
   ];
   static override flags = {
-    name: nameFlag({ helpValue: "NAME", summary: "Name of the rule. Default: its two sides, such as branches-to-hq." }),
+    name: nameFlag({
+      helpValue: "NAME",
+      summary: "Name of the rule. Default: SOURCE-to-DESTINATION, such as branches-to-hq.",
+    }),
     ...ruleFlags(true),
     ...dryRunFlags,
   };

@@ -137,7 +137,7 @@ function planText({
     ),
     ...(licenseKey
       ? [
-          `The hosts of ${younger.name} move to the license of ${older.name}. Their old license key and backups then no longer help.`,
+          `The hosts of ${younger.name} move to the license of ${older.name}. Their old license key and backups can then no longer be used for recovery.`,
         ]
       : []),
     `The credentials, open tickets and history of ${younger.name} end. Invite its operators again: arctic credentials invite --name NAME`,

@@ -96,7 +96,7 @@ export default class DevicesImport extends PolicyCommand {
     const { privateKey: private_key, port } = file;
     const public_key = wireguardPublicKey(Buffer.from(private_key, "base64url"));
     const { is_port_taken, addresses } = await client.checkImportedServer({ public_key, port });
-    const blocked = `another program on ${gateway.name} has UDP port ${port}, probably the old WireGuard interface.`;
+    const blocked = `another program on ${gateway.name} uses UDP port ${port}, probably the old WireGuard interface.`;
     const next = "Stop it before the import, for example with systemctl disable --now wg-quick@wg0.";
     if (is_port_taken && !flags["dry-run"])
       throw new Failure(EXIT.general, "CONFLICT", blocked, { next: `${next} Nothing was changed.` });
@@ -153,7 +153,7 @@ export default class DevicesImport extends PolicyCommand {
       return [{ type: "device", name, value, if_new: true, reinstate }];
     });
     const kept = rows.flatMap(({ name }) => (existing.has(name) ? name : []));
-    const notes = kept.length > 0 ? [`Left as they are, because they exist: ${shortNames(kept)}.`] : [];
+    const notes = kept.length > 0 ? [`Skipped, because they already exist: ${shortNames(kept)}.`] : [];
     if (!(await this.#mayImport(client, changes, notes, flags))) return;
 
     saveKeys(files);

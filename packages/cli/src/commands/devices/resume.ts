@@ -16,7 +16,7 @@ import { timeText } from "../../view/format.ts";
 
 export default class DevicesResume extends PolicyCommand {
   static override summary = "Let a suspended device connect again.";
-  static override description = "The device gets back the expiry that it had.";
+  static override description = "The device's previous expiry is restored.";
   static override examples = ["arctic devices resume phone-1", "arctic devices resume phone-1 --expires 30d"];
   static override args = {
     device: Args.string({ required: true, ignoreStdin: true, description: "Name of the device." }),

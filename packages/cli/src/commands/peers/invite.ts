@@ -18,7 +18,7 @@ export default class PeersInvite extends PolicyCommand {
     "Run arctic join TICKET on the new host. It must be able to reach the answering peer, or a relay if that peer is behind NAT. The ticket works once, within " +
     "one hour. Keep it secret: the first host that uses it joins the cluster. It has the addresses that this peer " +
     "announces. To change them, use arctic peers update --address.\n\n" +
-    "With --uses or --expires, the command prints a shared ticket, for cloud-init or Ansible. Every member honours it. " +
+    "With --uses or --expires, the command prints a shared ticket, for cloud-init or Ansible. Any member accepts it. " +
     "arctic peers list --all shows its remaining uses, and arctic peers delete withdraws it.";
   static override examples = [
     "arctic peers invite",
@@ -43,7 +43,10 @@ export default class PeersInvite extends PolicyCommand {
         "When the ticket ends: after a duration such as 30d, after a day such as 2027-03-31, or at a local time. Default: 1h.",
     }),
     ...siteFlags,
-    "dry-run": Flags.boolean({ summary: "Say what --network would do, and create no ticket.", dependsOn: ["network"] }),
+    "dry-run": Flags.boolean({
+      summary: "Show what --network would do, and create no ticket.",
+      dependsOn: ["network"],
+    }),
   };
 
   async run(): Promise<void> {
@@ -110,6 +113,6 @@ function sharedTermsFrom({ uses = 1, expires = "1h", network, name }: SharedFlag
       "Add each host's LAN after the host has joined: arctic networks add CIDR --peer PEER",
     );
   if (/^\s*(never)?\s*$/i.test(expires))
-    throw usageFailure("a ticket has to expire.", "Give a time, such as --expires 365d.");
+    throw usageFailure("a ticket must have an expiry.", "Give a time, such as --expires 365d.");
   return { uses, expires_at: rfc3339FromMs(Date.parse(futureTime(expires, "a duration such as 30d"))) };
 }

@@ -69,7 +69,7 @@ export default class PeersReplace extends PolicyCommand {
     if (succession !== undefined && succession.local.identity === undefined) {
       const contact = await awaitMember(succession);
       const { from, cluster_id, missing } = contact.handOver;
-      say(oneLine(`${nameIn(contact.handOver, from)} has answered for the cluster ${cluster_id}.`));
+      say(oneLine(`${nameIn(contact.handOver, from)} has answered as a member of the cluster ${cluster_id}.`));
       if (flags["dry-run"]) return this.print(flags, { cluster_id, replaced: missing }, () => "Nothing was changed.");
       await confirm("Join that cluster?", flags);
       await joinAsSuccessor(succession, contact);
@@ -187,9 +187,14 @@ async function findOld(
   if (peer.is_down === true || (hasLostAddress && others.includes(peer)))
     return { legacy: legacyOfMember(peer.id, configuration), isMember: true };
   if (isEnded(peer))
-    throw new Failure(EXIT.general, "NOT_FOUND", `the answering peer's history does not say what ${peer.id} had.`, {
-      next: "If it was revoked, ask a peer that joined earlier with --peer.",
-    });
+    throw new Failure(
+      EXIT.general,
+      "NOT_FOUND",
+      `the answering peer's history does not include the configuration of ${peer.id}.`,
+      {
+        next: "If it was revoked, ask a peer that joined earlier with --peer.",
+      },
+    );
   throw new Failure(EXIT.general, "PEER_UP", `${peer.name} (${peer.id}) is not down. Nothing was changed.`, {
     next:
       revoked === undefined

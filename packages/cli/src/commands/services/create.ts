@@ -82,7 +82,7 @@ function usualSource(session: Session, flags: Pick<SessionFlags, "peer">, peers:
   const usual = targetOf(session, flags, peers);
   if (usual.is_local) return usual;
   throw usageFailure(
-    `${usual.name} does not answer, so the source peer is not clear.`,
+    `${usual.name} does not answer, so the source peer cannot be determined.`,
     "Specify it with --source-peer.",
   );
 }

@@ -20,7 +20,7 @@ export default class SignInSetup extends PolicyCommand {
   static override summary = "Let people enrol their own devices with the company's sign-in.";
   static override description =
     "It checks the issuer from the gateway, signs the delegation, and prints the redirect address to register at the provider. " +
-    "Run it again to change the terms or to add a gateway: a flag that you leave out keeps its value. The client secret goes " +
+    "Run it again to change the settings or to add a gateway: a flag that you leave out keeps its value. The client secret goes " +
     "straight to the gateway's agent, and never through another peer. Exits with 6 if a gateway did not get it.";
   static override examples = [
     "arctic sign-in setup --issuer https://id.example.com/realms/corp --client-id arctic --peer hq --page-url https://vpn.example.com --group staff --group finance=Finance",
@@ -132,7 +132,7 @@ async function questionAboutLosses(
   const ended = devicesEndedBy(before, after, await client.allDevicesWithEnrolled());
   if (ended.length === 0) return undefined;
   if (after.issuer !== before.issuer)
-    warn(["with another issuer, everybody is a new person, and present blocks do not apply to them."]);
+    warn(["with a different issuer, all people get new identities, so existing blocks no longer apply."]);
   return `This locks out ${countText(ended.length, "enrolled device")}: ${namesText(ended)}. Continue?`;
 }
 

@@ -16,7 +16,7 @@ interface Gateway {
 }
 
 export default class SignInShow extends ClusterCommand {
-  static override summary = "Show the terms on which people sign in, and the state of each gateway.";
+  static override summary = "Show the sign-in settings, and the state of each gateway.";
   static override examples = ["arctic sign-in show"];
 
   async run(): Promise<void> {

@@ -151,7 +151,7 @@ test("a check names an ended lease and a block, and what to do", async () => {
     "Anna must sign in again at https://vpn.example",
   );
   await publish(["staff", "finance"], 3600);
-  expect(await said("people block BEN", 1)).toContain("stands for 2 people");
+  expect(await said("people block BEN", 1)).toContain("matches 2 people");
   expect(await said(`people block ${LAPTOP} --description left`)).toContain("locked out 1 device");
   expect(await said("people list")).toMatch(/Anna .* blocked by .* left/);
   for (const line of [`access check ${LAPTOP} 10.1.0.9 tcp/443`, `trace ${LAPTOP} 10.1.0.9 tcp/443`])

@@ -81,7 +81,7 @@ test("one anchor serves hundreds of services", () => {
   const head = "x-a: &a {source_peer: Paris, target_peer: 007, routes: [{dest_cidr: 10.0.0.0/8}]}\nservices:\n";
   const services = (count: number) => Array.from({ length: count }, (_, at) => `- {<<: *a, name: s${at}}\n`).join("");
   expect(parseCompose(PEERS + head + services(1000), "f").services).toHaveLength(1000);
-  expect(() => parseCompose(PEERS + head + services(1001), "f")).toThrow("services[1000] is one too many");
+  expect(() => parseCompose(PEERS + head + services(1001), "f")).toThrow("services[1000] exceeds the limit");
 });
 
 const doubling = (use: (alias: string) => string) =>
