@@ -1,0 +1,54 @@
+# Runs each stage of .ci/run as a job of its own.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  stage:
+    name: ${{ matrix.stage }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: ${{ matrix.minutes }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { stage: check, minutes: 20 }
+          - { stage: test, minutes: 20 }
+          - { stage: system, minutes: 90 }
+          - { stage: installs, minutes: 30 }
+          - { stage: lab, minutes: 45 }
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+
+      - name: Prepare the kernel
+        if: matrix.stage != 'check'
+        run: |
+          # These stages test wireguard-go, and the data plane would prefer the kernel's WireGuard.
+          echo 'install wireguard /bin/false' | sudo tee /etc/modprobe.d/no-wireguard.conf
+          sudo modprobe tcp_bbr
+          # The quickstart's tests create user namespaces without root, which Ubuntu restricts.
+          sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+
+      # The scripts install packages by their names in Debian 12, and the lab takes its mirror from apt, so the stage
+      # runs in a container. Network namespaces and systemd-nspawn need a privileged root. Node 20 is the oldest Node that
+      # the scripts support; they install the pinned Node themselves. Root works on a copy of the checkout, because git
+      # refuses a repository that another user owns.
+      - name: Run the stage on Debian 12
+        env:
+          STAGE: ${{ matrix.stage }}
+        run: |
+          docker run --rm --init --privileged --tmpfs /run:exec,mode=755 --volume "$PWD:/checkout:ro" node:20-bookworm \
+            sh -c 'cp -R /checkout /src && exec /src/.ci/run "$1"' sh "$STAGE"
