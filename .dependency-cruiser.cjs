@@ -71,6 +71,22 @@ module.exports = {
       to: { dependencyTypes: ["core"] },
     },
     {
+      name: "controlplane-is-pure",
+      comment:
+        "The control plane decides from records. It does no IO, so it runs in the agent, the CLI and a browser alike.",
+      severity: "error",
+      from: { path: "^packages/controlplane/src" },
+      to: { dependencyTypes: ["core"] },
+    },
+    {
+      name: "controlplane-knows-no-program",
+      comment:
+        "The control plane knows only the pure contract of the data plane, and nothing of the programs that use it.",
+      severity: "error",
+      from: { path: "^packages/controlplane/src" },
+      to: { path: "^packages/(agent|cli|dashboard|dataplane/src/(?!internal-plan|base/addresses/forbidden))" },
+    },
+    {
       name: "core-depends-on-little",
       comment: "Core may use noble, stablelib and ulid, nothing else.",
       severity: "error",
@@ -130,7 +146,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|(api/client/)?internal(-fleet)?\\.ts|base/addresses/forbidden-addresses\\.ts|platforms/|base/pacing\\.ts|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|(api/client/)?internal(-fleet|-plan)?\\.ts|agent\\.ts|base/addresses/forbidden-addresses\\.ts|platforms/|base/pacing\\.ts|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

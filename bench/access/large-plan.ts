@@ -5,7 +5,7 @@ import { Access, type Network, type Rule } from "@arctic/core/access";
 import type { DataplaneClient, PlanPeer } from "@arctic/dataplane";
 import { startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { PEER_A, PEER_B, planOf, planPeer } from "@arctic/testkit/dataplanes/plans.ts";
-import { planFromAccess } from "../../packages/agent/src/gateway/network/plan-from-access.ts";
+import { planFromAccess } from "../../packages/controlplane/src/host-plan/plan-from-access.ts";
 import { namespaceNamed, pidsOf, processorSeconds, residentMb } from "../dataplane/load.ts";
 import { BUILT } from "../dataplane/testbeds.ts";
 import { download, mbitOf, serveDownloads } from "../dataplane/traffic.ts";

@@ -27,7 +27,14 @@ export default defineConfig(() => {
       format: "esm",
       // The control plane is not published, so the agent contains the parts that it exports.
       noExternal: ["@arctic/controlplane"],
-      dts: { compilerOptions: { paths: { "@arctic/controlplane": ["../controlplane/dist/index.d.ts"] } } },
+      dts: {
+        compilerOptions: {
+          paths: {
+            "@arctic/controlplane": ["../controlplane/dist/index.d.ts"],
+            "@arctic/controlplane/agent": ["../controlplane/dist/agent.d.ts"],
+          },
+        },
+      },
       sourcemap: true,
     },
     {

@@ -1,3 +1,9 @@
 import { defineConfig } from "tsup";
 
-export default defineConfig({ entry: ["src/index.ts"], format: "esm", target: "node22", dts: true, clean: true });
+export default defineConfig({
+  entry: ["src/index.ts", "src/agent.ts"],
+  format: "esm",
+  target: "node22",
+  dts: true,
+  clean: true,
+});

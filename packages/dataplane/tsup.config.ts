@@ -23,6 +23,7 @@ export default defineConfig(() => {
       entry: {
         index: "src/index.ts",
         internal: "src/internal.ts",
+        "internal-plan": "src/internal-plan.ts",
         "internal-addresses": "src/base/addresses/forbidden-addresses.ts",
       },
       dts: true,

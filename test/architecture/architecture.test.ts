@@ -48,10 +48,20 @@ describe("restricted APIs", () => {
     expect(filesUsing("cli", /process\.env/)).toEqual(["packages/cli/src/host/environment.ts"]);
   });
 
-  it("core reads no clock, sets no timer, draws no randomness and sees no process", () => {
-    const impure =
-      /\bDate\.now\b|new Date\(\)|Math\.random|setTimeout|setInterval|\bprocess\.|\bglobalThis\b|crypto\.getRandomValues/;
-    expect(filesUsing("core", impure)).toEqual([]);
+  it.each(["core", "controlplane"])(
+    "%s reads no clock, sets no timer, draws no randomness and sees no process",
+    (name) => {
+      const impure =
+        /\bDate\.now\b|new Date\(\)|Math\.random|setTimeout|setInterval|\bprocess\.|\bglobalThis\b|crypto\.getRandomValues/;
+      expect(filesUsing(name, impure)).toEqual([]);
+    },
+  );
+
+  it("the control plane generates no keys, and only its queries wait for the answers of their caller", () => {
+    expect(filesUsing("controlplane", /randomBytes|\bBuffer\b/)).toEqual([]);
+    expect(filesUsing("controlplane", /\b(async |Promise\b)/).filter((path) => !path.includes("/queries/"))).toEqual(
+      [],
+    );
   });
 
   it("Pegasus' sessions and its choice of paths read no clock, set no timer and do no IO", () => {

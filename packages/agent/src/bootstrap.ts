@@ -1,5 +1,6 @@
 import type { Bootstrap, Bootstrapped, Join } from "@arctic/client/schema";
 import { createSecret } from "@arctic/client/signing";
+import { Problem } from "@arctic/controlplane/agent";
 import {
   base64urlFromBytes,
   bytesFromBase64url,
@@ -24,7 +25,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
-import { Problem, problemFromRejection, throwIfRejected } from "./api/http/problem.ts";
+import { problemFromRejection, throwIfRejected } from "./api/http/problem.ts";
 import { AGENT_VERSION } from "./base/host/version.ts";
 import { FEATURES } from "./compat/features.ts";
 import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./storage/state/peer-key.ts";

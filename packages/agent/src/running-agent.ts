@@ -3,6 +3,7 @@ import { hostname } from "node:os";
 import { fileURLToPath } from "node:url";
 import type { Bootstrap, Bootstrapped, Join } from "@arctic/client/schema";
 import { hashSecret } from "@arctic/client/signing";
+import { Problem, parseHostPort } from "@arctic/controlplane/agent";
 import {
   base64urlFromBytes,
   type Crypto,
@@ -16,7 +17,6 @@ import { connectDataplane } from "@arctic/dataplane";
 import { DashboardSessions } from "./api/access/dashboard-sessions.ts";
 import { reportStates } from "./api/events/state-reporter.ts";
 import { recordHistory } from "./api/history/recorder.ts";
-import { Problem } from "./api/http/problem.ts";
 import { type ApiServer, startApiServer } from "./api/http/server.ts";
 import { notifierSource } from "./api/monitoring/notifications.ts";
 import { rememberResolver } from "./api/monitoring/resolver.ts";
@@ -30,7 +30,7 @@ import type { AgentConfig } from "./base/config/settings.ts";
 import type { Clock } from "./base/host/clock.ts";
 import type { Log } from "./base/host/log.ts";
 import { AGENT_VERSION } from "./base/host/version.ts";
-import { parseHostPort, resolvePermitted } from "./base/transport/address.ts";
+import { resolvePermitted } from "./base/transport/address.ts";
 import { StaticFiles } from "./base/transport/static-files.ts";
 import { WebSocketTransport } from "./base/transport/websocket-transport.ts";
 import { type BootstrapParts, bootstrapPeer, joinPeer, validateLicense } from "./bootstrap.ts";

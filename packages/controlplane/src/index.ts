@@ -7,7 +7,6 @@ export { withDetail, withDetailOnly } from "./compat/fault-detail.ts";
 export { reasonForReplacing } from "./compat/old-revocations.ts";
 export { isUnknownField } from "./compat/refusals.ts";
 export {
-  createDeviceKeys,
   deviceFile,
   deviceFileName,
   isUsableFileName,
@@ -16,31 +15,7 @@ export {
 } from "./devices/device-file.ts";
 export { blockedDevicesOf, enrolledDeviceNamed, knownDevicesOf, placeholdersFor } from "./devices/enrolled.ts";
 export { type Losses, lossesWithout } from "./devices/losses.ts";
-export {
-  type AskLinkHistory,
-  type LinkEvent,
-  type LinkSurvey,
-  linkEventsOf,
-  SURVEYED_GATEWAYS,
-  type SurveyedLink,
-  secondsText,
-  surveyLinks,
-} from "./diagnosis/link-survey.ts";
-export {
-  clientAddresses,
-  deadGatewayHop,
-  entryFor,
-  fittingAddresses,
-  gatewayFor,
-  hopTitle,
-  joinHops,
-  stepsOf,
-  traceBothEnds,
-  traceToName,
-  UNTRACED_HOP,
-} from "./diagnosis/trace.ts";
-export { batchFrom, changesSince, createBatch, entriesOf, type HistoryEntry } from "./history/batch.ts";
-export { adviceFor, findGap, gapAt, type HistoryReader, type RollbackPoint } from "./history/gaps.ts";
+export { batchFrom, changesSince, entriesOf, type HistoryEntry } from "./history/batch.ts";
 export { rollbackPlan } from "./history/rollback-plan.ts";
 export { type Described, sentenceOf } from "./history/sentences.ts";
 export {
@@ -54,7 +29,6 @@ export {
   mappingOffsetOf,
 } from "./names/forwarding.ts";
 export { dnsNameOf, selectorShortener } from "./names/selectors.ts";
-export { accessMatrixOf } from "./overview/matrix.ts";
 export { networkState, overviewOf, pathText, siteState } from "./overview/overview.ts";
 export { isPublicAddress, onlyBareAddress, publicStandIn } from "./overview/public-peers.ts";
 export { hostIn } from "./overview/reach.ts";
@@ -92,6 +66,31 @@ export { CATALOG, entryOf, type ProblemKind } from "./problems/catalog.ts";
 export { type ClusterView, problemsOf } from "./problems/cluster-problems.ts";
 export { conflictText } from "./problems/conflict-text.ts";
 export type { ClusterProblem } from "./problems/problem.ts";
+export { adviceFor, findGap, gapAt, type HistoryReader, type RollbackPoint } from "./queries/history-gaps.ts";
+export {
+  type AskLinkHistory,
+  type LinkEvent,
+  type LinkSurvey,
+  linkEventsOf,
+  SURVEYED_GATEWAYS,
+  type SurveyedLink,
+  secondsText,
+  surveyLinks,
+} from "./queries/link-survey.ts";
+export { accessMatrixOf } from "./queries/matrix.ts";
+export {
+  clientAddresses,
+  deadGatewayHop,
+  entryFor,
+  fittingAddresses,
+  gatewayFor,
+  hopTitle,
+  joinHops,
+  stepsOf,
+  traceBothEnds,
+  traceToName,
+  UNTRACED_HOP,
+} from "./queries/trace.ts";
 export { accessIn, accessOf, atSessionGateway, connectable, pendingAddress } from "./resources/access.ts";
 export {
   type Configuration,

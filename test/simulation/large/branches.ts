@@ -1,6 +1,6 @@
 /** A chain of shops: one to three hosts can be dialled, and all others are behind NAT. Sites fail and return during a day. */
 import type { Effect } from "@arctic/core";
-import { isDown } from "../../../packages/agent/src/peer/state-report.ts";
+import { isDown } from "../../../packages/controlplane/src/records/state-report.ts";
 import type { RunResult } from "../checkers.ts";
 import { noFaults } from "../faults.ts";
 import { type Host, SimulatedCluster } from "./cluster.ts";

@@ -7,7 +7,7 @@ import type { DataplaneClient, PlanService } from "@arctic/dataplane";
 import { dataplanesOn, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "@arctic/testkit/dataplanes/plans.ts";
 import type { Child, World } from "@arctic/testkit/hosts/world.ts";
-import { planFromAccess } from "../../../packages/agent/src/gateway/network/plan-from-access.ts";
+import { planFromAccess } from "../../../packages/controlplane/src/host-plan/plan-from-access.ts";
 
 export const PEERS = { a: PEER_A, b: PEER_B, c: PEER_C } as const satisfies Record<string, PeerId>;
 export type Gateway = keyof typeof PEERS;

@@ -1,5 +1,7 @@
 /** Draws WireGuard servers as people run them, with their files and their clients' files. */
-import { createDeviceKeys, wireguardKeyText } from "@arctic/controlplane";
+
+import { createDeviceKeys } from "@arctic/client/internal";
+import { wireguardKeyText } from "@arctic/controlplane";
 import { createRandom } from "@arctic/testkit/base/random.ts";
 
 /** The server runs on one of the manual's machines: a LAN's router, or a rented host without a LAN. */

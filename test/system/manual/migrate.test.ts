@@ -1,4 +1,5 @@
-import { createDeviceKeys, wireguardKeyText } from "@arctic/controlplane";
+import { createDeviceKeys } from "@arctic/client/internal";
+import { wireguardKeyText } from "@arctic/controlplane";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
@@ -71,7 +72,7 @@ async function arcticCarriesSites(): Promise<void> {
     "SSH",
   );
   expect((await hosts.run("site-a", "arctic devices import /etc/wireguard/wg0.conf")).output).toContain(
-    "has UDP port 51820",
+    "uses UDP port 51820",
   );
   await must(hosts, "site-a", "arctic devices import /etc/wireguard/wg0.conf --dry-run");
 }

@@ -1,5 +1,5 @@
 import type { PageFile, PageRefusal, PageSession } from "@arctic/client/internal";
-import { createDeviceKeys } from "@arctic/controlplane";
+import { createDeviceKeys } from "@arctic/client/internal";
 
 export interface VisitedPage {
   /** The gateway's `url` in the delegation. */

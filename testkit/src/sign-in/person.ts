@@ -1,7 +1,8 @@
 /** A program on the gateway's host that runs the provider, and plays one person at the page. It answers each JSON line on its input. */
 
 import { createInterface } from "node:readline";
-import { createDeviceKeys, deviceFile } from "@arctic/controlplane";
+import { createDeviceKeys } from "@arctic/client/internal";
+import { deviceFile } from "@arctic/controlplane";
 import { enrolledNameOf, personIdOf } from "@arctic/core/internal";
 import { until } from "../agents/agents.ts";
 import { PageVisitor } from "../agents/page-visitor.ts";

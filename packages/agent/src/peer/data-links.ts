@@ -1,11 +1,11 @@
 /** Tells core what the data plane's links show about the paths to other peers. */
 
+import { isDown } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 import type { Clock } from "../base/host/clock.ts";
 import { LinkHints, type PeerLinks } from "../gateway/network/link-hints.ts";
 import type { LocalPeer } from "./local-peer.ts";
 import { hasMeteredPath } from "./quiet-paths.ts";
-import { isDown } from "./state-report.ts";
 
 /** Asks core to dial a peer to which a data link works, and to ping a peer whose data link has broken. */
 export function followDataLinks(peer: LocalPeer, clock: Pick<Clock, "elapsedMs">): void {

@@ -1,3 +1,14 @@
+import type { RecordView } from "@arctic/controlplane/agent";
+import {
+  gatewayReportOf,
+  type PlanSource,
+  planFromRegistry,
+  plannedPolicyOf,
+  policyOf,
+  probesOfTwins,
+  REPORT_KINDS,
+  withFormerNames,
+} from "@arctic/controlplane/agent";
 import {
   type Address,
   base64urlFromBytes,
@@ -32,15 +43,11 @@ import type { Transport } from "../base/transport/websocket-transport.ts";
 import { awaitsUpgrade, upgradedMetadata } from "../compat/old-decisions.ts";
 import { DeviceSync } from "../gateway/failover/device-sync.ts";
 import { GatewayKeys, keySourceOf } from "../gateway/failover/gateway-keys.ts";
-import { withFormerNames } from "../gateway/names/gateway-hosts.ts";
 import type { DataplaneLink } from "../gateway/network/dataplane-link.ts";
 import { DataplaneSync } from "../gateway/network/dataplane-sync.ts";
 import { deviceKeyOf } from "../gateway/network/device-files.ts";
 import { PeerAddresses } from "../gateway/network/peer-addresses.ts";
-import { type PlanSource, planFromRegistry } from "../gateway/network/plan-from-registry.ts";
-import { plannedPolicyOf, policyOf } from "../gateway/network/policy-cache.ts";
 import type { LocalMetadata, Snapshot, Store } from "../storage/store/store.ts";
-import { gatewayReportOf, probesOfTwins, REPORT_KINDS } from "./gateway-record.ts";
 import { logNotice } from "./log-notice.ts";
 import { MoveHold } from "./move-hold.ts";
 import { OwnRecordUpdater } from "./own-record.ts";
@@ -84,7 +91,7 @@ interface NodeOptions {
 }
 
 /** A running, bootstrapped peer: its node, its own record, its data plane, and its calls to other peers. */
-export class LocalPeer {
+export class LocalPeer implements RecordView {
   readonly identity: Identity;
   readonly clock: Clock;
   readonly dataplane: DataplaneSync;

@@ -1,3 +1,4 @@
+import { announcedKeysOf, type DeviceService, jsonFromBody } from "@arctic/controlplane/agent";
 import {
   type ClusterNode,
   canonicalJson,
@@ -15,8 +16,7 @@ import type { Clock } from "../base/host/clock.ts";
 import type { Log } from "../base/host/log.ts";
 import { AGENT_VERSION } from "../base/host/version.ts";
 import { featuresWith } from "../compat/features.ts";
-import { announcedKeysOf, type KeysToAnnounce } from "../gateway/failover/gateway-keys.ts";
-import type { DeviceService } from "../gateway/network/device-files.ts";
+import type { KeysToAnnounce } from "../gateway/failover/gateway-keys.ts";
 import { withObservedHosts } from "../gateway/network/own-addresses.ts";
 import type { LocalMetadata } from "../storage/store/store.ts";
 
@@ -181,11 +181,6 @@ export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBo
 /** A host without WireGuard has no tunnel. Its record says so, and the other end of each service reports it. */
 function dataplaneFields({ pegasus, tunnel, tunnel_backend }: DataplaneIdentity): Pick<PeerBody, "pegasus" | "tunnel"> {
   return { pegasus, tunnel: tunnel_backend === "none" ? undefined : tunnel };
-}
-
-/** Converts a body to JSON. Zod's types allow `undefined` in optional fields, but JSON does not. */
-export function jsonFromBody(body: object): JsonObject {
-  return JSON.parse(JSON.stringify(body)) as JsonObject;
 }
 
 function isSameBody(a: object, b: object): boolean {

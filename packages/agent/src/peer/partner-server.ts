@@ -3,15 +3,13 @@
  * between those two agents, and are in no record.
  */
 
+import { gatewaysAhead } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
-import type { Failover } from "@arctic/core/access";
 import type { Log } from "../base/host/log.ts";
 import { parsedCall } from "../base/transport/call-text.ts";
 import { capabilitiesOfDataplane } from "../compat/dataplane.ts";
-import { announcedKeysOf, keySourceOf, settingsFor } from "../gateway/failover/gateway-keys.ts";
-import { deviceServiceOf } from "../gateway/network/device-files.ts";
-import type { ServerSettings } from "../storage/store/store.ts";
-import { serverSettingsSchema } from "../storage/store/store.ts";
+import { keySourceOf, settingsFor } from "../gateway/failover/gateway-keys.ts";
+import { type ServerSettings, serverSettingsSchema } from "../storage/store/store.ts";
 import type { LocalPeer } from "./local-peer.ts";
 
 const QUESTION = JSON.stringify({ question: "imported_server" });
@@ -24,14 +22,6 @@ export function answerPartner(peer: LocalPeer | undefined, from: PeerId, text: s
   if (!failover?.peer_ids.includes(from) || bodyOfMember(from) === undefined) return undefined;
   const settings = settingsFor(failover.public_key, peer.metadata);
   return settings && JSON.stringify(serverSettingsSchema.parse(settings));
-}
-
-/** Returns the gateways of the failover that announce later settings than this version. */
-export function gatewaysAhead(peer: LocalPeer, { public_key, peer_ids }: Failover, version = 0): PeerId[] {
-  return peer_ids.filter((id) => {
-    const body = peer.bodyOf(id);
-    return deviceServiceOf(body)?.public_key === public_key && (announcedKeysOf(body)?.imported ?? 0) > version;
-  });
 }
 
 /** Keeps this peer's copy up to date, and erases the copy when the peer leaves its failover. */

@@ -3,11 +3,10 @@
  * this peer hears from other members. A peer that hears from none is probably cut off itself, and knows nothing.
  */
 
+import { isDown, STATE_REPORT, type StateReport, twinsOf } from "@arctic/controlplane/agent";
 import { isTombstone, type Millis, type PeerId, type PeerView } from "@arctic/core";
-import { twinsOf } from "./gateway-record.ts";
 import type { LocalPeer } from "./local-peer.ts";
 import { hasMeteredPath } from "./quiet-paths.ts";
-import { isDown, STATE_REPORT, type StateReport } from "./state-report.ts";
 
 export interface Presence {
   /** True if at least two gateways of other sites exist, and neither an agent nor a data plane of them answers. */

@@ -6,7 +6,8 @@
 import { existsSync } from "node:fs";
 import { basename, join } from "node:path";
 import type { Client, Device } from "@arctic/client";
-import { createDeviceKeys, deviceFile, isUsableFileName, shortNames } from "@arctic/controlplane";
+import { createDeviceKeys } from "@arctic/client/internal";
+import { deviceFile, isUsableFileName, shortNames } from "@arctic/controlplane";
 import { wireguardPublicKey } from "@arctic/core/access";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { readText, replacePrivate } from "../host/files.ts";

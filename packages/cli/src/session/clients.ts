@@ -9,7 +9,7 @@ import {
   parseEndpoint,
   type Trust,
 } from "@arctic/client";
-import { createBatch } from "@arctic/controlplane";
+import { createBatch } from "@arctic/client/internal";
 import type { PeerId } from "@arctic/core";
 import { fingerprintsOf, type KnownCluster } from "../config/config.ts";
 

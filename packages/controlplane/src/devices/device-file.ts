@@ -1,6 +1,6 @@
 import type { DeviceWithTunnel } from "@arctic/client/schema";
-import { bytesFromBase64url, nobleCrypto } from "@arctic/core";
-import { DEFAULT_DEVICE_MTU, wireguardPublicKey } from "@arctic/core/access";
+import { bytesFromBase64url } from "@arctic/core";
+import { DEFAULT_DEVICE_MTU } from "@arctic/core/access";
 
 /** Keepalives hold an idle device's NAT mapping open, so that servers can still reach the device. */
 const KEEPALIVE_S = 25;
@@ -9,14 +9,6 @@ const KEEPALIVE_S = 25;
 const INTERFACE_NAME = /^[\w=+.-]{1,15}$/;
 
 const base64 = (bytes: Uint8Array = new Uint8Array()): string => btoa(String.fromCharCode(...bytes));
-
-/**
- * Generates a device's key pair. The private key is in WireGuard's format, and is meant only for {@link deviceFile}.
- */
-export function createDeviceKeys(): { readonly privateKey: string; readonly public_key: string } {
-  const secret = nobleCrypto.randomBytes(32);
-  return { privateKey: base64(secret), public_key: wireguardPublicKey(secret) };
-}
 
 /** Formats a key as WireGuard's tools do. */
 export const wireguardKeyText = (key: string): string => base64(bytesFromBase64url(key));

@@ -5,12 +5,6 @@
 import type { Change } from "@arctic/client/schema";
 import { renameSentenceOf } from "./sentences.ts";
 
-/** Returns a new batch for a command such as `compose apply`. */
-export function createBatch(command: string): string {
-  const id = crypto.getRandomValues(new Uint32Array(1))[0]?.toString(16).padStart(8, "0");
-  return `${id} ${command}`;
-}
-
 /** Parses a batch. Returns `undefined` if the value is not a batch. */
 export function batchFrom(value: unknown): Change["batch"] {
   const [, id, command] = (typeof value === "string" && /^([0-9a-f]{8}) ([a-z -]{1,32})$/.exec(value)) || [];

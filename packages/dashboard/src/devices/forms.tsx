@@ -2,7 +2,7 @@
  * The forms for one device and for the cluster's defaults. The agent validates the values, so most are sent as typed.
  */
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/client";
-import { createDeviceKeys } from "@arctic/controlplane";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { MOST, readName } from "@arctic/core/access";
 import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import type { ComponentChildren } from "preact";
@@ -114,7 +114,11 @@ function DeviceFields({ state, old, refusal }: DeviceFieldsProps) {
             </Field>
           )}
           <GatewayField peers={state.peers} current={old?.peer_id ?? gatewayForDevice(state)} />
-          <Field label="Groups" hint="It reaches what rules allow to them" problem={refusal?.problemOf("groups")}>
+          <Field
+            label="Groups"
+            hint="Rules for these groups apply to the device"
+            problem={refusal?.problemOf("groups")}
+          >
             <NameInput name="groups" isList names={groups} defaultValue={old?.groups.join(", ")} />
           </Field>
           <ExpiryField current={old?.expires_at} />
@@ -126,17 +130,17 @@ function DeviceFields({ state, old, refusal }: DeviceFieldsProps) {
       <Card title="Addresses and key">
         <div class="fields">
           <Field label="Address" problem={refusal?.problemOf("address")}>
-            <input name="address" placeholder={old?.address ?? "a free one"} defaultValue={old?.address} />
+            <input name="address" placeholder={old?.address ?? "next free address"} defaultValue={old?.address} />
           </Field>
           <Field label="Network behind it" hint="Only for a router" problem={refusal?.problemOf("network")}>
             <input name="network" defaultValue={old?.network} />
           </Field>
           <Field
             label="Public key"
-            hint="Only if the device has made its own key"
+            hint="Only if the device generated its own key"
             problem={refusal?.problemOf("public_key")}
           >
-            <input name="public_key" placeholder={old ? "unchanged" : "a new one"} autocapitalize="none" />
+            <input name="public_key" placeholder={old ? "unchanged" : "generate a new key"} autocapitalize="none" />
           </Field>
         </div>
       </Card>

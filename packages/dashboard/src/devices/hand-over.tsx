@@ -1,7 +1,8 @@
 /** Builds a device's file in the browser. Shows it with its warnings and a QR code, and offers it for download. */
 import type { DeviceWithTunnel } from "@arctic/client";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { issuedFileOf } from "@arctic/client/portable";
-import { createDeviceKeys, deviceFile, deviceFileName, reachText } from "@arctic/controlplane";
+import { deviceFile, deviceFileName, reachText } from "@arctic/controlplane";
 import { type RequestError, request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { download, MAX_QR_BYTES, QrCode } from "../parts/device-file.tsx";
@@ -62,7 +63,7 @@ export function HandOver({
     if (recordsDownload) run(() => record(device));
   };
   return (
-    <Card title={`The file of ${device.name}`}>
+    <Card title={`WireGuard file for ${device.name}`}>
       <Findings lines={[...warnings, ...unrecorded]} />
       <p>{device.problem ?? reachText(device)}</p>
       {file !== undefined && (

@@ -1,5 +1,6 @@
 import type { Device } from "@arctic/client";
-import { createBatch, deviceRenaming, rulesNamingDevice } from "@arctic/controlplane";
+import { createBatch } from "@arctic/client/internal";
+import { deviceRenaming, rulesNamingDevice } from "@arctic/controlplane";
 import { readName } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { RequestError, request } from "../api/request.ts";

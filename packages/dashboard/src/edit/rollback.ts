@@ -1,9 +1,9 @@
 import type { History, Peer } from "@arctic/client";
+import { createBatch } from "@arctic/client/internal";
 import {
   blocksOf,
   changesOf,
   changesSince,
-  createBatch,
   detailsOf,
   entriesOf,
   findGap,

@@ -1,13 +1,14 @@
 /** The page's requests to its gateway. `client/portable/sign-in-page.ts` describes them. */
 
 import {
+  createDeviceKeys,
   PAGE_REFUSALS,
   type PageFile,
   type PageRefusal,
   type PageRefusalCode,
   type PageSession,
 } from "@arctic/client/internal";
-import { createDeviceKeys, deviceFile } from "@arctic/controlplane";
+import { deviceFile } from "@arctic/controlplane";
 
 const REQUEST_LIMIT_MS = 20_000;
 
@@ -91,6 +92,6 @@ async function request<T>(method: string, path: string, session?: PageSession, b
   if (refusal.code !== undefined && refusal.message !== undefined) throw new Refusal(refusal.code, refusal.message);
   throw new Refusal(
     undefined,
-    "The gateway does not answer. Check your connection, turn your WireGuard tunnel off, and try again.",
+    "The gateway is not responding. Check your connection, turn your WireGuard tunnel off, and try again.",
   );
 }

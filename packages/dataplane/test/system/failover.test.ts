@@ -9,7 +9,7 @@ import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "@arctic/testkit/datapl
 import { LAN_SERVER, SILENCE, startTwoExits, type TwoExits } from "@arctic/testkit/dataplanes/two-exits.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { planFromAccess } from "../../../agent/src/gateway/network/plan-from-access.ts";
+import { planFromAccess } from "../../../controlplane/src/host-plan/plan-from-access.ts";
 
 const missing = await missingForWorld();
 const EXITS_SEEN = fileURLToPath(new URL("./support/exits-seen.ts", import.meta.url));

@@ -1,3 +1,4 @@
+import { Problem } from "@arctic/controlplane/agent";
 import {
   type Crypto,
   checkRecordShape,
@@ -14,7 +15,7 @@ import type { Clock } from "../../base/host/clock.ts";
 import { STAND_IN_CANNOT_DECIDE } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RequestHeaders } from "../http/message.ts";
-import { Problem, throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/problem.ts";
 import type { Caller } from "./token.ts";
 
 /** The header that carries an operator's signed decision: the record's JSON as base64url. Commas separate several. */

@@ -1,25 +1,10 @@
-import {
-  completed,
-  isVersion,
-  type Knowledge,
-  recordAbout,
-  type SigningFacts,
-  type Statement,
-  signStatement,
-  withKnowledge,
-} from "@arctic/client/signing";
-import { canonicalJson, type Decider, isTombstone, rfc3339FromMs, type SignedRecord, versionAt } from "@arctic/core";
-import { basisOf, policyBody, policySubjectOf, removalSubject, type Subject } from "@arctic/core/access";
+import { type SigningFacts, type Statement, signStatement, withKnowledge } from "@arctic/client/signing";
+import { isRecordOf, knowledgeFor, Problem } from "@arctic/controlplane/agent";
+import { type Decider, rfc3339FromMs, type SignedRecord } from "@arctic/core";
+import { policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
 import { signsRemovals } from "../../compat/old-callers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Problem } from "../http/problem.ts";
 import { applyDecisions, type WantedDecision } from "./decision.ts";
-
-/**
- * Limits the revoked keys per request, because all its records must fit into the headers. The key in force comes first,
- * followed by the keys of discarded versions.
- */
-const MAX_ENDED_KEYS = 8;
 
 /** The parts of a request that are needed to obtain the caller's signature. */
 export interface Signing {
@@ -42,16 +27,6 @@ export function enactAll(call: Signing, statements: readonly Statement[], facts:
   const isForLater = (_: unknown, at: number) => statements[at]?.is_for_later === true;
   applyDecisions(call.peer(), ...records.filter((one, at) => !isForLater(one, at)));
   return records.filter(isForLater);
-}
-
-/** Whether a write has to be signed. Writing the current value again resolves a conflict. */
-export function needsWrite(
-  { policy }: Pick<LocalPeer, "policy">,
-  subject: Subject,
-  before: object | undefined,
-  value: object,
-): boolean {
-  return !isSameValue(before, value) || policy.conflicts.some((conflict) => conflict.subject === subject);
 }
 
 /**
@@ -99,51 +74,4 @@ function signedAll(call: Signing, requested: readonly Statement[], facts: Signin
     records.push(record);
   }
   return records;
-}
-
-/** Returns the versions and removals that the statements build on. */
-export function knowledgeFor({ policy, identity }: LocalPeer, statements: readonly Statement[]): Knowledge {
-  const versions = statements.filter((statement) => isVersion(statement) && !statement.is_for_later);
-  return {
-    origin: identity.peerId,
-    basis_by_subject: Object.fromEntries(
-      versions.map(({ subject, value, reinstates }) => [subject, policy.basisFor(subject, value, reinstates)]),
-    ),
-    ended_keys: versions.flatMap(({ subject, value }) => policy.keysEndedBy(subject, value)).slice(0, MAX_ENDED_KEYS),
-  };
-}
-
-/**
- * Whether a record says exactly what the statement says, and is the latest record of its subject.
- * @param signed the earlier records of the same change
- */
-export function isRecordOf(
-  peer: LocalPeer,
-  record: SignedRecord,
-  statement: Statement,
-  signed: readonly SignedRecord[],
-): boolean {
-  const { subject, value, notes, basis } = completed(statement, signed);
-  const actual = policySubjectOf(record.id) as Subject;
-  const earlier = recordAbout(actual, signed);
-  return (
-    !isTombstone(record) &&
-    (actual === subject || isRemovalElsewhere(peer, actual, subject)) &&
-    versionAt(record.version) > (earlier === undefined ? peer.policy.changedAt(actual) : versionAt(earlier.version)) &&
-    canonicalJson(record.body) === canonicalJson(policyBody(value, notes)) &&
-    isSameValue(basisOf(record), basis)
-  );
-}
-
-/** Behind a load balancer, the caller signs a removal as another member proposed it, with that member as its origin. */
-function isRemovalElsewhere(peer: LocalPeer, actual: Subject, expected: Subject): boolean {
-  const ownSuffix = removalSubject("", peer.identity.peerId);
-  if (!expected.endsWith(ownSuffix)) return false;
-  const target = expected.slice(0, -ownSuffix.length);
-  return peer.otherMembers().some(({ peerId }) => removalSubject(target, peerId) === actual);
-}
-
-/** Whether two values produce the same signed body. */
-export function isSameValue(one: object | undefined, other: object | undefined): boolean {
-  return canonicalJson(policyBody(one)) === canonicalJson(policyBody(other));
 }

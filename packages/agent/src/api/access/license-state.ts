@@ -1,8 +1,8 @@
 /** Refuses the operations that the state of the license does not allow. */
 
 import type { Operation } from "@arctic/client/schema";
+import { Problem } from "@arctic/controlplane/agent";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Problem } from "../http/problem.ts";
 import type { Caller } from "./token.ts";
 
 /** Throws Problem if the license's current state does not allow the operation. */

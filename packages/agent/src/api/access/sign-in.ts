@@ -1,4 +1,6 @@
 /** Finds a client's keys from its id and its secret. */
+
+import { isSharedTicket } from "@arctic/controlplane/agent";
 import {
   type ClientId,
   type ClientKey,
@@ -8,7 +10,6 @@ import {
   operatorKeyFrom,
 } from "@arctic/core";
 import { signInOldClient } from "../../compat/old-clients.ts";
-import { isSharedTicket } from "./shared-ticket.ts";
 
 /** The keys that a client id and its secret unlock. */
 export interface SignIn {

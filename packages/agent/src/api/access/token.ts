@@ -1,5 +1,6 @@
 import * as nodeCrypto from "node:crypto";
 import { batchFrom } from "@arctic/controlplane";
+import { isSharedTicket, Problem } from "@arctic/controlplane/agent";
 import {
   type ClientId,
   type ClientKey,
@@ -20,8 +21,6 @@ import {
 import { decodeJwt, decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from "jose";
 import { readOldToken } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Problem } from "../http/problem.ts";
-import { isSharedTicket } from "./shared-ticket.ts";
 import { type SignIn, signIn } from "./sign-in.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);

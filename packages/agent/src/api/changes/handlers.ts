@@ -3,16 +3,22 @@
 import type { ChangeSetOutcome, PolicyChange } from "@arctic/client/schema";
 import type { State } from "@arctic/controlplane";
 import { apply, resourceOf } from "@arctic/controlplane";
+import {
+  effectsAt,
+  type Requested,
+  stateOfPolicy,
+  stepsOfPlan,
+  type Unsigned,
+  undoneBy,
+  unsignedSetOf,
+} from "@arctic/controlplane/agent";
 import type { PeerId, SignedRecord } from "@arctic/core";
 import { decisionsInBody } from "../access/decision.ts";
 import { checkLicense } from "../access/license-state.ts";
 import { throwIfRejected } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
-import { effectsAt, stateOfPolicy, stepsOfPlan } from "./effects.ts";
-import type { Requested } from "./items.ts";
 import { announcementsFor, planChanges } from "./plan.ts";
-import { signedSetOf, type Unsigned, unsignedSetOf } from "./signed-set.ts";
-import { undoneBy } from "./undoes.ts";
+import { signedSetOf } from "./signed-set.ts";
 
 export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> = {
   checkChanges: async (call) => {

@@ -2,11 +2,10 @@
 
 import { statementsOf } from "@arctic/client/internal";
 import type { PolicyChange } from "@arctic/client/schema";
+import type { Planned, Requested } from "@arctic/controlplane/agent";
 import { enactAll } from "../access/enact.ts";
 import type { Call } from "../resources/context.ts";
-import type { Requested } from "./items.ts";
 import { planChanges } from "./plan.ts";
-import type { Planned } from "./planned.ts";
 
 type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller" | "conditions" | "attachedDecision" | "decide">;
 

@@ -1,9 +1,7 @@
 import type { ClusterEvent } from "@arctic/client/schema";
+import { isDown, isReport, liveServices, STATE_REPORT } from "@arctic/controlplane/agent";
 import { isTombstone, type Millis, type PeerId, rfc3339FromMs, type ServiceId } from "@arctic/core";
-import { isReport } from "../../peer/gateway-record.ts";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
-import { liveServices } from "../../peer/policy/live-services.ts";
-import { isDown, STATE_REPORT } from "../../peer/state-report.ts";
 import { stateOfPeer } from "../resources/peer-state.ts";
 import { serviceStates } from "../resources/service-records.ts";
 

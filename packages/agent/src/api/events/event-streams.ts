@@ -1,9 +1,10 @@
 import type { ServerResponse } from "node:http";
 import type { ClusterEvent } from "@arctic/client/schema";
+import { Problem } from "@arctic/controlplane/agent";
 import { includesScope, type Scope } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Caller, TokenVerifier } from "../access/token.ts";
-import { Problem, problemFromError } from "../http/problem.ts";
+import { problemFromError } from "../http/problem.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { EventPublisher } from "./event-publisher.ts";
 

@@ -1,17 +1,24 @@
 import { entryOf } from "@arctic/controlplane";
+import {
+  type EndState,
+  fittedReport,
+  GATEWAY_REPORT,
+  isDown,
+  jsonFromBody,
+  liveServices,
+  STATE_REPORT,
+  type StateReport,
+  stateReportOf,
+  TICKET_REPORT,
+} from "@arctic/controlplane/agent";
 import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
 import { SESSION_CLAIMS } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
 import { TokenBucket } from "@arctic/core/internal/pacing";
 import type { Clock } from "../../base/host/clock.ts";
 import { ownProblems } from "../../compat/peers/old-peers.ts";
-import { GATEWAY_REPORT } from "../../gateway/names/gateway-hosts.ts";
-import { fittedReport, TICKET_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { jsonFromBody } from "../../peer/own-record.ts";
-import { liveServices } from "../../peer/policy/live-services.ts";
 import { noteAbsences } from "../../peer/presence.ts";
-import { type EndState, isDown, STATE_REPORT, type StateReport, stateReportOf } from "../../peer/state-report.ts";
 import type { Tickets } from "../../storage/state/tickets.ts";
 import { ownFaults } from "../problems/own-faults.ts";
 import { ownNetworkStates } from "../resources/peer-state.ts";

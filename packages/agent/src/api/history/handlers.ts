@@ -1,11 +1,9 @@
 import type { History } from "@arctic/client/schema";
+import { ENROLMENT_TYPES, Problem, SCOPE_BY_TYPE } from "@arctic/controlplane/agent";
 import { includesScope, isId, type PeerId, rfc3339FromMs } from "@arctic/core";
 import { messageOf } from "../../base/host/log.ts";
 import type { HistoryStore, Position } from "../../storage/history/history-store.ts";
-import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, relayTo, reply } from "../resources/context.ts";
-import { ENROLMENT_TYPES } from "./people.ts";
-import { SCOPE_BY_TYPE } from "./subjects.ts";
 
 const DEFAULT_PAGE = 100;
 /** A page has to fit into a relayed response. */

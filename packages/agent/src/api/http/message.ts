@@ -1,6 +1,6 @@
 import type { ServerResponse } from "node:http";
+import type { Problem } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
-import type { Problem } from "./problem.ts";
 /** A request's headers, by their lower-case names. */
 export interface RequestHeaders {
   get(name: string): string | null;

@@ -1,4 +1,4 @@
-import { Problem } from "./problem.ts";
+import { Problem } from "@arctic/controlplane/agent";
 
 const MAX_PAGE = 1000;
 

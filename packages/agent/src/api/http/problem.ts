@@ -1,33 +1,8 @@
-import { hideSecrets } from "@arctic/client/portable";
-import { type ProblemBody, type ProblemCode, STATUS_BY_CODE } from "@arctic/client/schema";
+import type { ProblemCode } from "@arctic/client/schema";
+import { Problem } from "@arctic/controlplane/agent";
 import type { Rejection, RejectionCode } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type * as z from "zod";
-
-/** The refusal of a request, as the caller sees it. The message says what happened, to what, and what to do. */
-export class Problem extends Error {
-  override readonly name = "Problem";
-  readonly code: ProblemCode;
-  readonly status: number;
-  readonly details: unknown;
-
-  constructor(code: ProblemCode, message: string, details?: unknown) {
-    super(message);
-    this.code = code;
-    this.status = STATUS_BY_CODE[code];
-    this.details = details;
-  }
-
-  toBody(): ProblemBody {
-    const body = {
-      error: this.message,
-      code: this.code,
-      ...(this.details === undefined ? {} : { details: this.details }),
-    };
-    // Hide secrets: a refusal may quote the request, and callers sometimes put a secret in the wrong place.
-    return JSON.parse(hideSecrets(JSON.stringify(body))) as ProblemBody;
-  }
-}
 
 /** Turns an error into a refusal. Returns `undefined` for a bug, whose details the caller must not see. */
 export function problemFromError(error: unknown): Problem | undefined {

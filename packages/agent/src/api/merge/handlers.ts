@@ -1,14 +1,13 @@
 /** Moves this peer into an older cluster, and admits the peers of a younger cluster. */
 import type { MemberAddress, MergeFacts } from "@arctic/client/schema";
 import { batchFrom } from "@arctic/controlplane";
+import { issuedFileOf, Problem, parseHostPort } from "@arctic/controlplane/agent";
 import type { License } from "@arctic/core";
 import { admitPeer, bytesFromBase64url, type SignedRecord, ulidOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
 import { ENROLMENTS, isSignedWith, withKept } from "@arctic/core/internal";
-import { parseHostPort } from "../../base/transport/address.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { issuedFileOf } from "../changes/devices.ts";
-import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
+import { problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { licenseRootOf } from "../tickets/hosts.ts";
 

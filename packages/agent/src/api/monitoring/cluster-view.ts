@@ -1,7 +1,7 @@
 import type { ClusterView } from "@arctic/controlplane";
+import { liveServices } from "@arctic/controlplane/agent";
 import type { Policy } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { liveServices } from "../../peer/policy/live-services.ts";
 import { accessStatusOf } from "../policy/approvals.ts";
 import { deviceFrom } from "../policy/devices.ts";
 import { domainFrom, serverFrom } from "../policy/names.ts";

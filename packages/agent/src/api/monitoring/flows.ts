@@ -1,5 +1,6 @@
 /** Answers `arctic flows` for this gateway. The data plane searches its log, and the agent translates names and addresses. */
 import type { FlowFilter, FlowLog, LoggedFlow } from "@arctic/client/schema";
+import { Problem } from "@arctic/controlplane/agent";
 import { rfc3339FromMs } from "@arctic/core";
 import { ICMPV6, isWholeProtocol, PROTOCOLS, parsePorts, readPortList, readSelector } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
@@ -7,7 +8,6 @@ import { withoutClusterDomain } from "@arctic/core/internal";
 import { listReader } from "@arctic/core/readers";
 import type { FlowQuery, FlowRecord, FlowSearch } from "@arctic/dataplane";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { type AddressBook, addressBookOf, enrolmentsIn, type MachineSelection } from "./address-book.ts";
 import { askMeter, hasLocalClient, hasLocalServer, portText } from "./meter.ts";

@@ -1,7 +1,7 @@
+import { Problem } from "@arctic/controlplane/agent";
 import { rfc3339FromMs } from "@arctic/core";
 import { messageOf } from "../../base/host/log.ts";
 import { DAY_MS } from "../../monitoring/link-history/measurements.ts";
-import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 
 export const linkHistoryHandlers: Pick<Handlers, "getLinkHistory"> = {

@@ -1,8 +1,9 @@
 /** Queries the data plane's traffic meter, and interprets the fields of its replies. */
+
+import { Problem } from "@arctic/controlplane/agent";
 import { formatPorts, hasPorts, ICMPV6, PROTOCOLS } from "@arctic/core/access";
 import type { DataplaneClient, FlowSide } from "@arctic/dataplane";
 import { isUnknownCall } from "../../compat/dataplane.ts";
-import { Problem } from "../http/problem.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
 

@@ -1,7 +1,7 @@
+import { Problem } from "@arctic/controlplane/agent";
 import { faultText } from "@arctic/core/faults";
 import type { NotifierSource } from "../../monitoring/notifications/notifier.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Problem } from "../http/problem.ts";
 import { type ApiContext, type Handlers, reply } from "../resources/context.ts";
 import { clusterViewOf } from "./cluster-view.ts";
 

@@ -2,9 +2,8 @@
 
 import type { ClusterView } from "@arctic/controlplane";
 import { accessMatrixOf, overviewOf, placeholdersFor } from "@arctic/controlplane";
+import { connectionChecker, liveServices } from "@arctic/controlplane/agent";
 import { Access, type Policy } from "@arctic/core/access";
-import { liveServices } from "../../peer/policy/live-services.ts";
-import { connectionChecker } from "../policy/check.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { hasScope, linksOf } from "../resources/report.ts";
 import { serviceStates } from "../resources/service-records.ts";

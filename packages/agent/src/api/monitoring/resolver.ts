@@ -1,9 +1,9 @@
 /** This gateway's resolver: remembers that it has started, and lets an operator see its clients and turn it off. */
 
 import { isDeepStrictEqual } from "node:util";
+import { needsResolvers } from "@arctic/controlplane/agent";
 import type { Policy } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
-import { needsResolvers } from "../../gateway/names/plan-resolver.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { LocalMetadata } from "../../storage/store/store.ts";
 import type { Handlers } from "../resources/context.ts";

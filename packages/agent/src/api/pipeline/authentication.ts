@@ -1,12 +1,12 @@
 import { timingSafeEqual } from "node:crypto";
 import type { Access, Operation, OperationName } from "@arctic/client/schema";
 import { hashSecret, requestDigest } from "@arctic/client/signing";
+import { Problem } from "@arctic/controlplane/agent";
 import { includesScope, type PeerId, scopeName } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
 import type { Caller, TokenVerifier } from "../access/token.ts";
 import type { RequestHeaders, RequestOrigin } from "../http/message.ts";
-import { Problem } from "../http/problem.ts";
 import type { ApiContext } from "../resources/context.ts";
 import type { IncomingRequest } from "./incoming-request.ts";
 import type { Route } from "./router.ts";

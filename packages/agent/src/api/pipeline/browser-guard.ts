@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { Problem } from "../http/problem.ts";
+import { Problem } from "@arctic/controlplane/agent";
 import type { ApiContext } from "../resources/context.ts";
 import type { IncomingRequest } from "./incoming-request.ts";
 

@@ -6,13 +6,12 @@ import {
   STREAM_TTL_SECONDS,
   signToken,
 } from "@arctic/client/signing";
+import { Problem, servesDashboard } from "@arctic/controlplane/agent";
 import { rfc3339FromMs } from "@arctic/core";
 import type { DashboardSession } from "../access/dashboard-sessions.ts";
 import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
-import { Problem } from "../http/problem.ts";
 import { wantedPeer } from "../relaying/relay.ts";
 import type { ApiContext } from "../resources/context.ts";
-import { servesDashboard } from "../resources/peer-state.ts";
 import type { AuthState } from "./authentication.ts";
 import { requestIdFrom } from "./idempotency.ts";
 import { checkJson, type IncomingRequest, jsonFrom } from "./incoming-request.ts";

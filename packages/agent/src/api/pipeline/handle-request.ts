@@ -1,5 +1,6 @@
 import type { OperationName } from "@arctic/client/schema";
 import { createRequestId } from "@arctic/client/signing";
+import { Problem } from "@arctic/controlplane/agent";
 import { LIMITS, type PeerId } from "@arctic/core";
 import { checkUpgradeState } from "../../compat/api/cluster-upgrade.ts";
 import { signsApprovals } from "../../compat/old-callers.ts";
@@ -12,7 +13,7 @@ import type { EventStreams } from "../events/event-streams.ts";
 import { historyHandlers } from "../history/handlers.ts";
 import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
-import { Problem, problemFromError } from "../http/problem.ts";
+import { problemFromError } from "../http/problem.ts";
 import { mergeHandlers } from "../merge/handlers.ts";
 import { flowHandlers } from "../monitoring/flows.ts";
 import { linkHistoryHandlers } from "../monitoring/link-history.ts";

@@ -1,12 +1,12 @@
 import { hideSecrets } from "@arctic/client/portable";
 import { requestDigest } from "@arctic/client/signing";
+import { Problem } from "@arctic/controlplane/agent";
 import type { Millis } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../../base/host/clock.ts";
 import type { JournalEntry, JournalingStore } from "../../storage/store/idempotency-journal.ts";
 import type { Change, StoredOutcome } from "../../storage/store/store.ts";
 import type { Answer, RequestHeaders } from "../http/message.ts";
-import { Problem } from "../http/problem.ts";
 
 /** Identifies a request of a caller. A repeated request gets the first answer and is not carried out again. */
 export interface RequestName {

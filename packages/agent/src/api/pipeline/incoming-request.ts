@@ -1,11 +1,12 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { TLSSocket } from "node:tls";
+import { Problem } from "@arctic/controlplane/agent";
 import { LIMITS, type PeerId, parseJson } from "@arctic/core";
 import type * as z from "zod";
 import { isLoopback, plainAddress } from "../../base/transport/address.ts";
 import { DECISION_HEADER } from "../access/decision.ts";
 import { JSON_TYPE, type RequestHeaders, type RequestOrigin } from "../http/message.ts";
-import { Problem, problemFromIssues } from "../http/problem.ts";
+import { problemFromIssues } from "../http/problem.ts";
 import { markProven } from "../http/server.ts";
 import type { RelayedRequest } from "../relaying/relay.ts";
 import { SEEN_HEADER } from "../relaying/seen-records.ts";

@@ -1,21 +1,25 @@
 import type { AccessStatus, Grant } from "@arctic/client/schema";
 import { grantOf, type ServiceWrite, withApproval } from "@arctic/client/signing";
+import {
+  bodyOf,
+  checkConditions,
+  isApproved,
+  latestOf,
+  liveServices,
+  needsWrite,
+  Problem,
+} from "@arctic/controlplane/agent";
 import type { ServiceId } from "@arctic/core";
 import { rfc3339FromMs } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Approval } from "@arctic/core/access";
 import { delegatedGroups } from "@arctic/core/internal";
-import { isApproved } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { liveServices } from "../../peer/policy/live-services.ts";
-import { enact, needsWrite, type Signing } from "../access/enact.ts";
-import { latestOf } from "../changes/undoes.ts";
-import { checkConditions } from "../http/conditions.ts";
+import { enact, type Signing } from "../access/enact.ts";
 import type { Answer } from "../http/message.ts";
-import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { peersWithout } from "../resources/peer-state.ts";
 import { hasScope } from "../resources/report.ts";
-import { bodyOf, serviceEtag, serviceRecord } from "../resources/service-records.ts";
+import { serviceEtag, serviceRecord } from "../resources/service-records.ts";
 import { conflictFaults } from "./conflicts.ts";
 import { gatewaysWithoutResolver } from "./names.ts";
 import { gatewaysWithoutEnrolments } from "./sign-in.ts";

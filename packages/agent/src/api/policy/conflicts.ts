@@ -3,13 +3,12 @@
 import type { Conflict } from "@arctic/client/schema";
 import { dismissalStatements } from "@arctic/client/signing";
 import { conflictText } from "@arctic/controlplane";
+import { clientNames, isSameValue, Problem } from "@arctic/controlplane/agent";
 import type { Subject } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { clientNames } from "../access/client-names.ts";
-import { enactAll, isSameValue } from "../access/enact.ts";
+import { enactAll } from "../access/enact.ts";
 import { pageOf } from "../http/page.ts";
-import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { hasScope } from "../resources/report.ts";
 

@@ -2,12 +2,13 @@
  * Asks a gateway about its devices' handshakes, over the link between two members. The query needs no operator's token,
  * so any peer can report on any device. The answer holds only times, not endpoints or traffic.
  */
+
+import { isDown } from "@arctic/controlplane/agent";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as z from "zod";
 import { parsedCall } from "../../base/transport/call-text.ts";
 import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { isDown } from "../../peer/state-report.ts";
 import { callMember } from "../relaying/forwarding.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";

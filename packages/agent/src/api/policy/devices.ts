@@ -2,6 +2,22 @@ import { statementsOf } from "@arctic/client/internal";
 import type { Device, DeviceDefaults } from "@arctic/client/schema";
 import { deviceRangeOf, enrolledDeviceNamed, withDetail } from "@arctic/controlplane";
 import {
+  checkConditions,
+  clientNames,
+  deviceFilesOf,
+  emptyDraft,
+  etagFor,
+  etagOf,
+  etagOfDefaults,
+  existing,
+  gatewayFault,
+  gatewaysWithoutKey,
+  knowledgeFor,
+  Problem,
+  refuseIfEnrolled,
+  revocationToLift,
+} from "@arctic/controlplane/agent";
+import {
   type AnyDevice,
   type Authored,
   type Device as DeviceValue,
@@ -12,19 +28,11 @@ import {
 import { fault, faultText } from "@arctic/core/faults";
 import type { DeviceReport } from "@arctic/dataplane";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { deviceFilesOf } from "../../peer/policy/device-files.ts";
-import { emptyDraft } from "../../peer/policy/empty-draft.ts";
-import { clientNames } from "../access/client-names.ts";
-import { enact, enactAll, knowledgeFor } from "../access/enact.ts";
-import { gatewayFault, refuseIfEnrolled, revocationToLift } from "../changes/devices.ts";
-import { etagFor, etagOfDefaults, existing } from "../changes/items.ts";
+import { enact, enactAll } from "../access/enact.ts";
 import { announcementsFor } from "../changes/plan.ts";
 import { enactChange } from "../changes/single.ts";
-import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
-import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
-import { gatewaysWithoutKey } from "../resources/failover-state.ts";
 import { askDataplane } from "../resources/report.ts";
 import { listedDevices, ownerFrom } from "./device-states.ts";
 

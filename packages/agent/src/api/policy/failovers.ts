@@ -1,15 +1,13 @@
 /** Lists and changes the groups of gateways that share a key for devices. */
 
 import type { Failover } from "@arctic/client/schema";
+import { announcedKeysOf, etagFor, existing, gatewaysWithoutKey, isMember } from "@arctic/controlplane/agent";
 import type { Authored, Failover as FailoverValue } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
-import { announcedKeysOf } from "../../gateway/failover/gateway-keys.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { etagFor, existing } from "../changes/items.ts";
 import { announcementsFor } from "../changes/plan.ts";
 import { enactChange } from "../changes/single.ts";
 import { type Handlers, reply } from "../resources/context.ts";
-import { gatewaysWithoutKey, isMember } from "../resources/failover-state.ts";
 
 export const failoverHandlers: Pick<Handlers, "listFailovers" | "putFailover" | "deleteFailover"> = {
   listFailovers: ({ peer }) => reply({ failovers: peer().policy.failovers.map((one) => failoverFrom(peer(), one)) }),

@@ -3,15 +3,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { MAX_IMPORTED } from "@arctic/client/schema";
 import { shortNames } from "@arctic/controlplane";
+import { type DeviceService, Problem, probesOfTwins } from "@arctic/controlplane/agent";
 import { failoverOf, wireguardPublicKey } from "@arctic/core/access";
 import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import { settingsFor } from "../../gateway/failover/gateway-keys.ts";
-import type { DeviceService } from "../../gateway/network/device-files.ts";
 import { wiredAddresses } from "../../gateway/network/own-addresses.ts";
-import { probesOfTwins } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { LocalMetadata } from "../../storage/store/store.ts";
-import { Problem } from "../http/problem.ts";
 import type { Call, Handlers } from "../resources/context.ts";
 import { reply } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";

@@ -2,24 +2,30 @@
 
 import type { Hop, Trace } from "@arctic/client/schema";
 import { fittingAddresses, forwardersOf, located, mappingOffsetOf } from "@arctic/controlplane";
+import {
+  addressSeenFrom,
+  type ConnectionEnd,
+  endAt,
+  endsOf,
+  type NamedEnds,
+  namedEndsOf,
+  needsResolvers,
+} from "@arctic/controlplane/agent";
 import { atItsSite } from "@arctic/core/access";
 import { formatAddress, isInCidr, parseAddress } from "@arctic/core/cidr";
 import { answersItself } from "@arctic/core/internal";
 import type { Lookup as Answer } from "@arctic/dataplane";
 import { isUnknownCall } from "../../compat/dataplane.ts";
-import { addressSeenFrom, needsResolvers } from "../../gateway/names/plan-resolver.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Call } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
-import { type End, endAt } from "./device-ends.ts";
-import { endsOf, type NamedEnds, namedEndsOf } from "./named-ends.ts";
 
 export type Lookup = NonNullable<Trace["lookup"]>;
 
 interface Destinations {
   readonly lookup?: Lookup;
   /** The addresses that fit the client, as the client dials them. The trace follows the first address. */
-  readonly ends: readonly End[];
+  readonly ends: readonly ConnectionEnd[];
 }
 
 /**
@@ -29,7 +35,7 @@ interface Destinations {
 export async function destinationsOf(
   call: Call<"trace">,
   text: string,
-  clients: readonly End[],
+  clients: readonly ConnectionEnd[],
 ): Promise<Destinations> {
   const peer = call.peer();
   if (parseAddress(text) !== undefined) return { ends: [endAt(peer, text)] };

@@ -2,16 +2,22 @@
 
 import type { ClusterDomain, DnsName, Domain, Server } from "@arctic/client/schema";
 import { addressesByGateway, faultsOfDomain, gatewayIdsOf } from "@arctic/controlplane";
+import {
+  addressSeenFrom,
+  etagFor,
+  etagOf,
+  existing,
+  gatewaysIn,
+  hasNames,
+  nameRecordsOf,
+  needsResolvers,
+} from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 import type { Authored, ForwardedDomain, Gateways, NamedServer, Policy } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { addressSeenFrom, hasNames, nameRecordsOf, needsResolvers } from "../../gateway/names/plan-resolver.ts";
-import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { etagFor, existing } from "../changes/items.ts";
 import { enactChange } from "../changes/single.ts";
-import { etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 

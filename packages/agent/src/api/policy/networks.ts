@@ -1,5 +1,6 @@
 import type { Network, Rule } from "@arctic/client/schema";
 import { addressBesideRouter, withDetail } from "@arctic/controlplane";
+import { etagFor, existing, gatewaysIn, isDown, serviceIdsInto } from "@arctic/controlplane/agent";
 import type { PeerId, ServiceId } from "@arctic/core";
 import {
   type Authored,
@@ -13,12 +14,8 @@ import {
 } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { endOfRule } from "@arctic/core/internal";
-import { serviceIdsInto } from "../../gateway/network/plan-from-access.ts";
-import { gatewaysIn } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { presenceOf, stateReportOfPeer } from "../../peer/presence.ts";
-import { isDown } from "../../peer/state-report.ts";
-import { etagFor, existing } from "../changes/items.ts";
 import { enactChange } from "../changes/single.ts";
 import { pageOf } from "../http/page.ts";
 import { type ApiContext, type Handlers, reply } from "../resources/context.ts";

@@ -2,18 +2,16 @@
 
 import type { Delegation, Person } from "@arctic/client/schema";
 import { gatewayIdsOf, knownDevicesOf } from "@arctic/controlplane";
+import { clientNames, etagOfDelegation, Problem, termsOf } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 import { capabilitiesOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { personSelector } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { DelegatedControl } from "../../peer/sign-in-control.ts";
-import { clientNames } from "../access/client-names.ts";
 import { announcementsFor } from "../changes/plan.ts";
-import { etagOfDelegation, termsOf } from "../changes/sign-in.ts";
 import { enactChange } from "../changes/single.ts";
 import { pageOf } from "../http/page.ts";
-import { Problem } from "../http/problem.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 

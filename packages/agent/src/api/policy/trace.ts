@@ -4,23 +4,31 @@
 
 import type { DeviceEnds, DeviceState, Hop, Trace, TraceRequest } from "@arctic/client/schema";
 import { located, UNTRACED_HOP } from "@arctic/controlplane";
+import {
+  type ConnectionEnd,
+  checkTraffic,
+  connectionChecker,
+  endsOf,
+  isAbsent,
+  isDown,
+  isLapsed,
+  isLockedOut,
+  isSameFamily,
+  networkEntries,
+  Problem,
+  resolverVerdict,
+} from "@arctic/controlplane/agent";
 import { type PeerId, parseAddress } from "@arctic/core";
 import { PROTOCOLS } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
 import { faultText } from "@arctic/core/faults";
-import { networkEntries } from "../../gateway/network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { checkTraffic } from "../../peer/policy/topology.ts";
-import { isDown } from "../../peer/state-report.ts";
-import { Problem } from "../http/problem.ts";
 import { relayNeeds } from "../problems/relay-needed.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { planFaultOf } from "../resources/peer-state.ts";
 import { askDataplane, hasScope } from "../resources/report.ts";
-import { connectionChecker } from "./check.ts";
-import { type End, isAbsent, isLapsed, isLockedOut, statesAtEnds } from "./device-ends.ts";
+import { statesAtEnds } from "./device-ends.ts";
 import { asRulesSeeIt, destinationsOf, type Lookup, resolverHop } from "./lookup.ts";
-import { endsOf, isSameFamily, resolverVerdict } from "./named-ends.ts";
 
 const TRACING = ["access.read", "services.read", "services.write"] as const;
 
@@ -56,15 +64,24 @@ export const traceHandlers: Pick<Handlers, "trace"> = {
 };
 
 /** Chooses one of a client's addresses. It prefers the destination's family, and then this gateway's own site. */
-function clientAmong(peer: LocalPeer, sources: readonly End[], destination: End | undefined): End | undefined {
+function clientAmong(
+  peer: LocalPeer,
+  sources: readonly ConnectionEnd[],
+  destination: ConnectionEnd | undefined,
+): ConnectionEnd | undefined {
   const fitting = sources.filter(({ address }) => isSameFamily(address, destination?.address ?? address));
-  const isHere = ({ address }: End): boolean =>
+  const isHere = ({ address }: ConnectionEnd): boolean =>
     located(peer.policy.access, [address]).some(({ lan }) => lan.peer_ids.includes(peer.identity.peerId));
   return fitting.find(isHere) ?? fitting[0] ?? sources[0];
 }
 
 /** Says which of several addresses the trace follows, and for which of the others the rules decide differently. */
-function withOtherAddresses(peer: LocalPeer, lookup: Lookup, request: TraceRequest, ends: readonly End[]): Lookup {
+function withOtherAddresses(
+  peer: LocalPeer,
+  lookup: Lookup,
+  request: TraceRequest,
+  ends: readonly ConnectionEnd[],
+): Lookup {
   const source = parseAddress(request.source ?? "");
   if (ends.length < 2) return lookup;
   const check = connectionChecker(peer);

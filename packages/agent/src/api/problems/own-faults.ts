@@ -1,10 +1,10 @@
 /** Finds the faults of this host. The peer gossips them, and its readiness checks report the same faults. */
 
 import { withDetail } from "@arctic/controlplane";
+import { isDown } from "@arctic/controlplane/agent";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import { type Fault, fault } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { isDown } from "../../peer/state-report.ts";
 import { withRelaysNeeded } from "./relay-needed.ts";
 
 const SKEW_NOTABLE_MS = 60_000;

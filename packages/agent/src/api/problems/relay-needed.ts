@@ -1,9 +1,9 @@
 /** Recognizes two peers that need a relay, and chooses the member to suggest. */
 
+import { isDown } from "@arctic/controlplane/agent";
 import type { PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { isDown } from "../../peer/state-report.ts";
 
 /** Replaces the faults of the link and the tunnel to each peer that needs a relay with one fault. */
 export function withRelaysNeeded(peer: LocalPeer, faults: readonly Fault[]): Fault[] {

@@ -1,10 +1,11 @@
 /** Refuses a revocation or a license that would bring removed access back without the operator's agreement. */
+
+import { Problem } from "@arctic/controlplane/agent";
 import type { Crypto, License } from "@arctic/core";
 import { lostByRenewal, operatorsOf, type TrustChange } from "@arctic/core/internal";
 import type { Clock } from "../../base/host/clock.ts";
 import { agentsThatUndoRemovals, whyMisread } from "../../compat/api/old-recovery.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Problem } from "../http/problem.ts";
 import { restoredAccess } from "./restored-access.ts";
 
 interface RecoveryRequest {

@@ -1,10 +1,10 @@
 /** Compares a cluster before and after a revocation or a new license, and lists the access that would return. */
+
+import { clientNames, isSharedTicket, openSharedTickets } from "@arctic/controlplane/agent";
 import { type Crypto, type License, type Millis, msFromRfc3339 } from "@arctic/core";
 import { endOfDevice, Policy } from "@arctic/core/access";
 import { authorityAfter, POLICY_FIELDS, type TrustChange } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { clientNames } from "../access/client-names.ts";
-import { isSharedTicket, openSharedTickets } from "../access/shared-ticket.ts";
 
 /** Something that an operator removed or restricted, and that would be back as it was before. */
 interface RestoredAccess {

@@ -1,6 +1,7 @@
 /** Calls a member directly or, if the two have no link, through a neighbour of both. Two branches behind NAT have no link. */
 
 import { peerId } from "@arctic/client/schema";
+import { isDown } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 import { LIMITS } from "@arctic/core";
 import * as z from "zod";
@@ -8,7 +9,6 @@ import { systemClock } from "../../base/host/clock.ts";
 import { parsedCall } from "../../base/transport/call-text.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { CallOutcome } from "../../peer/pending.ts";
-import { isDown } from "../../peer/state-report.ts";
 
 const forwardedSchema = z.object({ forward_to: peerId, body: z.string() });
 

@@ -1,9 +1,9 @@
+import { Problem } from "@arctic/controlplane/agent";
 import { LIMITS, type Millis, msFromRfc3339, type PeerBody, type PeerId } from "@arctic/core";
 import type { Clock } from "../../base/host/clock.ts";
 import type { Log } from "../../base/host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Answer, RequestOrigin } from "../http/message.ts";
-import { Problem } from "../http/problem.ts";
 import { MAX_HOPS } from "./relay.ts";
 
 /** The members that carry out central operations: the primary, and the fallback while the primary does not answer. */

@@ -1,9 +1,8 @@
+import { type Conditions, Problem } from "@arctic/controlplane/agent";
 import { isId, type PeerId, parseJson } from "@arctic/core";
 import * as z from "zod";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { Conditions } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, type RequestHeaders } from "../http/message.ts";
-import { Problem } from "../http/problem.ts";
 import { callMember } from "./forwarding.ts";
 import { SEEN_HEADER, seenIn } from "./seen-records.ts";
 

@@ -1,14 +1,14 @@
 import type { ClusterIdentity, ClusterStatus } from "@arctic/client/schema";
 import { TOKEN_PATH } from "@arctic/client/schema";
+import { isSharedTicket, Problem } from "@arctic/controlplane/agent";
 import { LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
 import { faultText } from "@arctic/core/faults";
 import { AGENT_VERSION } from "../../base/host/version.ts";
 import { oldStatusFields } from "../../compat/api/deprecated-fields.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isHeardOf } from "../../peer/presence.ts";
-import { isSharedTicket } from "../access/shared-ticket.ts";
 import { publicJwk } from "../access/token.ts";
-import { Problem, throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/problem.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
 import { ownState, stateOfPeer } from "./peer-state.ts";
 

@@ -8,6 +8,7 @@ import type {
   QueryOf,
   ReplyOf,
 } from "@arctic/client/schema";
+import type { Conditions } from "@arctic/controlplane/agent";
 import type { Crypto, PeerId, SignedRecord, Voucher } from "@arctic/core";
 import type { DataplaneClient } from "@arctic/dataplane";
 import type { Clock } from "../../base/host/clock.ts";
@@ -28,7 +29,6 @@ import type { StoredOutcome } from "../../storage/store/store.ts";
 import type { DashboardSessions } from "../access/dashboard-sessions.ts";
 import type { WantedDecision } from "../access/decision.ts";
 import type { Caller } from "../access/token.ts";
-import type { Conditions } from "../http/conditions.ts";
 import type { RequestOrigin } from "../http/message.ts";
 
 /** Everything that the API needs from the agent. */

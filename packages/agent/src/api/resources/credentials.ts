@@ -1,5 +1,6 @@
 import type { Credential } from "@arctic/client/schema";
 import { createNamedClient, createSecret } from "@arctic/client/signing";
+import { clientNames, isSharedTicket, Problem } from "@arctic/controlplane/agent";
 import {
   type Client,
   type ClientId,
@@ -20,12 +21,9 @@ import { oldCredentialFields } from "../../compat/api/deprecated-fields.ts";
 import { agentsThatUndoRemovals } from "../../compat/api/old-recovery.ts";
 import { clientsWithShownIds } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { clientNames } from "../access/client-names.ts";
 import { applyDecisions } from "../access/decision.ts";
-import { isSharedTicket } from "../access/shared-ticket.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
-import { Problem } from "../http/problem.ts";
 import { checkRecovery } from "../recovery/check-recovery.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 

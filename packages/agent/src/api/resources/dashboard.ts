@@ -1,7 +1,6 @@
+import { Problem, servesDashboard } from "@arctic/controlplane/agent";
 import { operatorKeyFrom, rfc3339FromMs, SCOPES } from "@arctic/core";
-import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "./context.ts";
-import { servesDashboard } from "./peer-state.ts";
 
 /** With these scopes a browser can read everything except the API's credentials. */
 const READING = SCOPES.filter((scope) => ["peers.read", "services.read", "access.read"].includes(scope));

@@ -1,11 +1,12 @@
 import type { InitiatedCluster } from "@arctic/client/schema";
 import { createSecret } from "@arctic/client/signing";
 import { type Losses, lossesWithout } from "@arctic/controlplane";
+import { Problem } from "@arctic/controlplane/agent";
 import { foundCluster, founderOf, LIMITS, operatorKeyFrom, rfc3339FromMs } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
 import { surveyUpgrade, upgradeCluster } from "../../compat/api/cluster-upgrade.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Problem, throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
 export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "surveyUpgrade" | "upgradeCluster"> = {

@@ -1,6 +1,7 @@
 import type { LicenseReply } from "@arctic/client/schema";
+import { Problem } from "@arctic/controlplane/agent";
 import { complaintOfLicense, isJsonObject, isSuccessor, type License, licenseHash, msFromRfc3339 } from "@arctic/core";
-import { Problem, throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/problem.ts";
 import { checkRenewal } from "../recovery/check-recovery.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 

@@ -1,11 +1,10 @@
 import type { AccessStatus, Peer } from "@arctic/client/schema";
-import type { PeerBody, PeerId, PeerView } from "@arctic/core";
+import { isDown, legNameInto, type StateReport } from "@arctic/controlplane/agent";
+import type { PeerId, PeerView } from "@arctic/core";
 import { type Capabilities, capabilitiesOf } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { legNameInto } from "../../gateway/network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { stateReportOfPeer } from "../../peer/presence.ts";
-import { isDown, type StateReport } from "../../peer/state-report.ts";
 import { dataplaneFaults } from "../problems/own-faults.ts";
 
 /** The state of another peer: `left` or `revoked`, or else whether this peer reaches it. */
@@ -17,11 +16,6 @@ export function stateOfPeer(view: PeerView): Peer["state"] {
 export function ownState({ node }: LocalPeer): Peer["state"] {
   const { standing } = node.cluster;
   return standing === "left" || standing === "revoked" ? standing : "connected";
-}
-
-/** Whether the peer serves its dashboard. Its record says so in a field that core does not know. */
-export function servesDashboard(body: (PeerBody & { readonly dashboard?: unknown }) | undefined): boolean {
-  return body?.dashboard !== false;
 }
 
 /** Returns the fault of a gateway's networks if the gateway reports that its kernel does not follow its plan. */

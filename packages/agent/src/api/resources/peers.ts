@@ -1,6 +1,15 @@
 import type { Peer } from "@arctic/client/schema";
 import { entryOf, reasonForReplacing } from "@arctic/controlplane";
 import {
+  checkConditions,
+  etagOf,
+  isDown,
+  jsonFromBody,
+  Problem,
+  parseHostPort,
+  servesDashboard,
+} from "@arctic/controlplane/agent";
+import {
   admitPeer,
   bytesFromBase64url,
   type Decider,
@@ -14,22 +23,18 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { capabilitiesOf } from "@arctic/core/access";
-import { parseHostPort } from "../../base/transport/address.ts";
 import { nameAddedPeer, oldDeletedPeerFields } from "../../compat/api/deprecated-fields.ts";
 import { ownProblems } from "../../compat/peers/old-peers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { jsonFromBody } from "../../peer/own-record.ts";
 import type { FoundPeer } from "../../peer/pending.ts";
 import { type Presence, presenceOf, reportedFaults, stateReportOfPeer } from "../../peer/presence.ts";
-import { isDown } from "../../peer/state-report.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
-import { checkConditions, etagOf } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
-import { Problem, problemFromRejection, throwIfRejected } from "../http/problem.ts";
+import { problemFromRejection, throwIfRejected } from "../http/problem.ts";
 import { ownFaults } from "../problems/own-faults.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
-import { ownState, peersWithoutAgent, servesDashboard, stateOfPeer } from "./peer-state.ts";
+import { ownState, peersWithoutAgent, stateOfPeer } from "./peer-state.ts";
 
 export const peerHandlers: Pick<
   Handlers,

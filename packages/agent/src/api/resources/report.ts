@@ -1,19 +1,16 @@
 import type { Report } from "@arctic/client/schema";
+import { bodyOf, isDown, liveServices, networkEntries, Problem } from "@arctic/controlplane/agent";
 import { includesScope, type PeerView, ROLES, rfc3339FromMs, type Scope, type ServiceId } from "@arctic/core";
 import type { DataplaneClient } from "@arctic/dataplane";
 import { messageOf } from "../../base/host/log.ts";
 import { AGENT_VERSION } from "../../base/host/version.ts";
 import { interfaceNetworks } from "../../gateway/network/own-addresses.ts";
-import { networkEntries } from "../../gateway/network/plan-from-access.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { liveServices } from "../../peer/policy/live-services.ts";
-import { isDown } from "../../peer/state-report.ts";
-import { Problem } from "../http/problem.ts";
 import { ownFaults } from "../problems/own-faults.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 import { checksOf } from "./health.ts";
 import { stateOfPeer } from "./peer-state.ts";
-import { bodyOf, liveState } from "./service-records.ts";
+import { liveState } from "./service-records.ts";
 
 export const reportHandlers: Pick<Handlers, "getReport"> = {
   getReport: async (call) => {

@@ -1,27 +1,21 @@
 import type { Service } from "@arctic/client/schema";
 import {
-  canonicalJson,
-  isTombstone,
-  type LiveRecord,
-  type OwnerId,
-  type PeerId,
-  type ServiceBody,
-  type ServiceId,
-} from "@arctic/core";
+  bodyOf,
+  etagOf,
+  isDown,
+  liveServices,
+  Problem,
+  type ServiceEnd,
+  type ServiceRecord,
+  STATE_REPORT,
+  type StateReport,
+  stateIn,
+  stateOfEnds,
+} from "@arctic/controlplane/agent";
+import { canonicalJson, isTombstone, type LiveRecord, type PeerId, type ServiceId } from "@arctic/core";
 import { faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { isHeld, liveServices, type ServiceRecord } from "../../peer/policy/live-services.ts";
 import { presenceOf } from "../../peer/presence.ts";
-import { type End, isDown, STATE_REPORT, type StateReport, stateIn, stateOfEnds } from "../../peer/state-report.ts";
-import { etagOf } from "../http/conditions.ts";
-import { Problem } from "../http/problem.ts";
-
-/** Looks up a single service of {@link liveServices} without scanning the others. */
-export function liveService(peer: LocalPeer, owner: OwnerId, id: string): ServiceRecord | undefined {
-  const record = peer.node.registry.get("service", owner, id);
-  if (record === undefined || isTombstone(record) || !isHeld(peer, record)) return undefined;
-  return peer.policy.approvalOf(id) === "ended" ? undefined : record;
-}
 
 /**
  * Finds a service by id. If several owners use the id, this peer's own service wins, or else the smaller owner id, as
@@ -32,11 +26,6 @@ export function serviceRecord(peer: LocalPeer, id: ServiceId, among = liveServic
   const record = records.find(({ owner }) => owner === peer.identity.peerId) ?? records[0];
   if (record === undefined) throw new Problem("NOT_FOUND", `no service ${id} is known here`);
   return record;
-}
-
-/** The registry has validated the body already. */
-export function bodyOf(record: LiveRecord): ServiceBody {
-  return record.body as unknown as ServiceBody;
 }
 
 export function serviceEtag(record: LiveRecord): string {
@@ -60,7 +49,7 @@ export function serviceStates(peer: LocalPeer): (record: ServiceRecord) => State
   const { unknown } = presenceOf(peer);
   return (record) => {
     const { state: local_state, reason: localReason, ...local } = liveState(peer, record);
-    const endAt = (id: PeerId): End => {
+    const endAt = (id: PeerId): ServiceEnd => {
       const { name, isDown, report } = hostOf(id);
       const state = id === self ? { state: local_state, reason: localReason } : report && stateIn(report, record.id);
       return { id, name, isDown, state, withoutAgent: report?.without_agent ?? [] };
@@ -80,7 +69,7 @@ const UNKNOWN_END = {
   reason: "the answering peer has no contact with an end of the service",
 } as const;
 
-type Host = Pick<End, "name" | "isDown"> & { readonly report: StateReport | undefined };
+type Host = Pick<ServiceEnd, "name" | "isDown"> & { readonly report: StateReport | undefined };
 
 function readHost(peer: LocalPeer, id: PeerId): Host {
   const view = peer.node.peers.get(id);

@@ -1,16 +1,22 @@
 import type { Route, RouteInput, Service, UpdateService } from "@arctic/client/schema";
 import { compact, newBody, sizeProblemOf } from "@arctic/client/schema";
+import {
+  bodyOf,
+  checkConditions,
+  heldServices,
+  isApproved,
+  jsonFromBody,
+  liveServices,
+  Problem,
+  type ServiceRecord,
+} from "@arctic/controlplane/agent";
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
-import { isApproved } from "../../gateway/network/plan-from-registry.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { jsonFromBody } from "../../peer/own-record.ts";
-import { heldServices, liveServices, type ServiceRecord } from "../../peer/policy/live-services.ts";
 import { enact } from "../access/enact.ts";
-import { checkConditions } from "../http/conditions.ts";
 import { pageOf } from "../http/page.ts";
-import { Problem, throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/problem.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
-import { bodyOf, serviceEtag, serviceRecord, serviceStates } from "./service-records.ts";
+import { serviceEtag, serviceRecord, serviceStates } from "./service-records.ts";
 
 export const serviceHandlers: Pick<
   Handlers,

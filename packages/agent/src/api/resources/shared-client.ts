@@ -1,5 +1,6 @@
 import type { ClusterCredentials } from "@arctic/client/schema";
 import { createSecret } from "@arctic/client/signing";
+import { Problem } from "@arctic/controlplane/agent";
 import {
   type Client,
   type ClientKey,
@@ -14,7 +15,6 @@ import {
 import { oldClusterCredentialsFields, oldSecretFields } from "../../compat/api/deprecated-fields.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { applyDecisions } from "../access/decision.ts";
-import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
 export const sharedClientHandlers: Pick<Handlers, "getClusterCredentials" | "rotateClusterCredentials"> = {

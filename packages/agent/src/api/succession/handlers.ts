@@ -1,10 +1,10 @@
 /** The new host's side of a succession: it shows its claim, and collects the members' hand-overs for the operator's command. */
 
 import type { BodyOf, HandOver, SuccessionClaim, SuccessorAdmission } from "@arctic/client/schema";
+import { Problem } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 import { isHandOverValid, isSignedWith } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Problem } from "../http/problem.ts";
 import type { ApiContext, Handlers } from "../resources/context.ts";
 import { reply } from "../resources/context.ts";
 import { licenseRootOf } from "../tickets/hosts.ts";

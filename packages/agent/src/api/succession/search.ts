@@ -1,6 +1,7 @@
 /** A member's side of a succession: while a relay or a peer that it used to dial is gone, it asks who answers at that peer's addresses. */
 import { createClient, fetchTlsFingerprint } from "@arctic/client";
 import type { BodyOf, HandOver, SuccessorAdmission } from "@arctic/client/schema";
+import { isDown } from "@arctic/controlplane/agent";
 import type {
   Crypto,
   JsonObject,
@@ -16,7 +17,6 @@ import { isClaimValid, signObject } from "@arctic/core/internal";
 import type { Log } from "../../base/host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { hasMeteredPath } from "../../peer/quiet-paths.ts";
-import { isDown } from "../../peer/state-report.ts";
 import { licenseRootOf } from "../tickets/hosts.ts";
 
 const PAUSE_MS = { ordinary: 4_000, metered: 120_000 } as const;

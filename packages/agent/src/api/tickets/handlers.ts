@@ -1,7 +1,6 @@
+import { isDown, Problem } from "@arctic/controlplane/agent";
 import { type Decider, type PeerId, revoke } from "@arctic/core";
-import { isDown } from "../../peer/state-report.ts";
 import { applyDecisions } from "../access/decision.ts";
-import { Problem } from "../http/problem.ts";
 import { type Handlers, relayTo, reply } from "../resources/context.ts";
 import { hasScope } from "../resources/report.ts";
 import { endTicket, openTickets } from "./open-tickets.ts";

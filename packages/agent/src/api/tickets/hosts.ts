@@ -1,4 +1,5 @@
 import type { RedeemedShared, TicketTerms } from "@arctic/client/schema";
+import { Problem } from "@arctic/controlplane/agent";
 import {
   admitPeer,
   base64urlFromBytes,
@@ -11,7 +12,7 @@ import {
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { OpenTicket } from "../../storage/state/tickets.ts";
-import { Problem, problemFromRejection } from "../http/problem.ts";
+import { problemFromRejection } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { isInviterValid } from "./open-tickets.ts";
 

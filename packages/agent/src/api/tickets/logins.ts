@@ -4,10 +4,9 @@
  * log in by itself.
  */
 
+import { clientNames, Problem } from "@arctic/controlplane/agent";
 import { base64urlFromBytes, bytesFromBase64url, type ClientId } from "@arctic/core";
-import { clientNames } from "../access/client-names.ts";
 import { applyDecisions } from "../access/decision.ts";
-import { Problem } from "../http/problem.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { scopesFor } from "../resources/credentials.ts";
 import { TICKET_MS, ticketTerms } from "./hosts.ts";

@@ -1,12 +1,11 @@
 /** Lists and ends open tickets. The peer that issued a ticket keeps it, and gossips its list of tickets. */
 
 import { type ListedTicket, listedTicketSchema } from "@arctic/client/schema";
+import { MAX_REPORT_BYTES, reportBodyOf, TICKET_REPORT } from "@arctic/controlplane/agent";
 import { type Millis, type OperatorKeyId, type PeerId, rfc3339FromMs, type SignedRecord } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import * as z from "zod";
-import { reportBodyOf, TICKET_REPORT } from "../../peer/gateway-record.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { MAX_REPORT_BYTES } from "../../peer/state-report.ts";
 import type { OpenTicket, Tickets } from "../../storage/state/tickets.ts";
 
 const ticketReportSchema = z.object({ tickets: z.array(listedTicketSchema), is_partial: z.boolean().optional() });

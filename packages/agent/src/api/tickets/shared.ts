@@ -3,6 +3,7 @@
  * knows it. Each host signs its own admission with the ticket's key. See section 11.5 of docs/internals/protocol.md.
  */
 import type { ListedTicket } from "@arctic/client/schema";
+import { endOfSharedTicket, isDown, isSharedTicket, openSharedTickets, Problem } from "@arctic/controlplane/agent";
 import {
   type Client,
   type ClientId,
@@ -21,10 +22,7 @@ import {
 } from "@arctic/core";
 import { VERSION_PER_MS } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { isDown } from "../../peer/state-report.ts";
 import { applyDecisions } from "../access/decision.ts";
-import { endOfSharedTicket, isSharedTicket, openSharedTickets } from "../access/shared-ticket.ts";
-import { Problem } from "../http/problem.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { notAboveProblem } from "../resources/credentials.ts";
 import { peersWithout } from "../resources/peer-state.ts";

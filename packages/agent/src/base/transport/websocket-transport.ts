@@ -2,6 +2,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { networkInterfaces } from "node:os";
 import type { Duplex } from "node:stream";
 import { createSecureContext, type SecureContext, TLSSocket } from "node:tls";
+import { type HostPort, hostPortText, parseHostPort } from "@arctic/controlplane/agent";
 import {
   base64urlFromBytes,
   bytesFromBase64url,
@@ -15,7 +16,7 @@ import type { DialRequest, Transport as NodeTransport, TransportEvent } from "@a
 import type { UplinkObservation } from "@arctic/dataplane";
 import { type ClientOptions, WebSocket, WebSocketServer } from "ws";
 import type { Clock } from "../host/clock.ts";
-import { type HostPort, hostPortText, isLoopback, parseHostPort, plainAddress, resolvePermitted } from "./address.ts";
+import { isLoopback, plainAddress, resolvePermitted } from "./address.ts";
 import { firstToConnect } from "./happy-eyeballs.ts";
 import { Traffic } from "./traffic.ts";
 

@@ -1,8 +1,9 @@
 /** Serves clusters of 0.1: the API's side of `arctic cluster upgrade`. */
 import type { BodyOf, OperationName, ReplyOf } from "@arctic/client/schema";
 import { oldHashOf, proofOfOldHash } from "@arctic/client/signing";
+import { Problem } from "@arctic/controlplane/agent";
 import { type Crypto, founderOf, type Millis, operatorKeyFrom, recordKey, type SignedRecord } from "@arctic/core";
-import { Problem, throwIfRejected } from "../../api/http/problem.ts";
+import { throwIfRejected } from "../../api/http/problem.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { awaitsUpgrade, confirmedDecisions, oldAdminHashes, oldPeersOf } from "../old-decisions.ts";
 

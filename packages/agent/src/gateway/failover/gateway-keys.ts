@@ -4,6 +4,7 @@
  * sender's revocation.
  */
 import { createHash } from "node:crypto";
+import { type AnnouncedKeys, announcedKeysOf } from "@arctic/controlplane/agent";
 import type { ClusterNode, Identity, PeerBody, PeerId } from "@arctic/core";
 import {
   type Failover,
@@ -13,31 +14,10 @@ import {
   sealDeviceKey,
   wireguardPublicKey,
 } from "@arctic/core/access";
-import * as z from "zod";
 import type { LocalMetadata, ServerSettings } from "../../storage/store/store.ts";
-
-const key = z.string().regex(/^[\w-]{43}$/);
-
-const announcedKeysSchema = z.object({
-  /** The public key with which the peer serves devices outside a failover. */
-  own_key: key,
-  /** Other gateways encrypt to this key. Its private half never leaves the peer. */
-  transfer_key: key,
-  /** The failover's private key, sealed for each recipient. */
-  sealed: z.record(z.string(), z.string()),
-  /** Present if the peer's key for devices is an imported server's: the version of that server's settings. */
-  imported: z.int().optional(),
-});
-
-/** The field `device_keys` of a peer's record. It is absent if the peer's agent or data plane cannot share a key. */
-export type AnnouncedKeys = z.infer<typeof announcedKeysSchema>;
 
 /** A new value for the field `device_keys`. Without `sealed`, the record keeps the sealed keys that it has. */
 export type KeysToAnnounce = Omit<AnnouncedKeys, "sealed"> & Partial<Pick<AnnouncedKeys, "sealed">>;
-
-export function announcedKeysOf(body: PeerBody | undefined): AnnouncedKeys | undefined {
-  return announcedKeysSchema.safeParse((body as { readonly device_keys?: unknown } | undefined)?.device_keys).data;
-}
 
 /** The records from which a gateway's keys are derived. */
 export interface KeySource {

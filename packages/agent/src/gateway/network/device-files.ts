@@ -1,16 +1,6 @@
 /** The key and the port with which a gateway serves devices. */
 import { createHash } from "node:crypto";
-import type { Identity, PeerBody } from "@arctic/core";
-import * as z from "zod";
-
-const serviceSchema = z.object({ public_key: z.string().regex(/^[\w-]{43}$/), port: z.int().min(1).max(65_535) });
-
-/** The field `devices` of a peer's record. */
-export type DeviceService = z.infer<typeof serviceSchema>;
-
-export function deviceServiceOf(body: PeerBody | undefined): DeviceService | undefined {
-  return serviceSchema.safeParse((body as { readonly devices?: unknown } | undefined)?.devices).data;
-}
+import type { Identity } from "@arctic/core";
 
 /**
  * Derives the private key for devices from the peer's own key, so it lasts as long as the peer, even across a backup

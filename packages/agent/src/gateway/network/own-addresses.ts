@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
-import { hostPortText, isLoopback, parseHostPort } from "../../base/transport/address.ts";
+import { hostPortText, parseHostPort } from "@arctic/controlplane/agent";
+import { isLoopback } from "../../base/transport/address.ts";
 
 /**
  * Allows two observed addresses: some members may see this host in their private network, and others through its NAT.

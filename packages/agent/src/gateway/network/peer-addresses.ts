@@ -1,12 +1,6 @@
+import type { HostPort, LinkEnd } from "@arctic/controlplane/agent";
 import type { LinkId, Notice, PeerId } from "@arctic/core";
 import type { Clock } from "../../base/host/clock.ts";
-import type { HostPort } from "../../base/transport/address.ts";
-
-/** The remote address of a link's socket. */
-export interface LinkEnd extends HostPort {
-  /** `out`: this host dialled, so the peer listens at this port. `in`: the port is ephemeral. */
-  readonly direction: "in" | "out";
-}
 
 export interface PeerAddressesOptions {
   readonly clock: Clock;

@@ -1,9 +1,9 @@
 /** Reads the links' state from what the agent already knows. It sends nothing, and does not call the data plane. */
 
+import { isDown } from "@arctic/controlplane/agent";
 import type { PeerView } from "@arctic/core";
 import type { NetworkPlan, UplinkObservation } from "@arctic/dataplane";
 import type { DataplaneSync } from "../../gateway/network/dataplane-sync.ts";
-import { isDown } from "../../peer/state-report.ts";
 import type { Reading } from "./batcher.ts";
 import type { CounterPair } from "./counters.ts";
 

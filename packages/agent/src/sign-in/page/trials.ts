@@ -1,11 +1,10 @@
 /** The trial sign-ins of `arctic sign-in test`. A trial stores nothing, and gives nobody a lease or a session. */
 
 import type { SignInCheck, SignInTest } from "@arctic/client/schema";
+import { endpointOf, fileSourceOf, hostOf, isPrivateHost } from "@arctic/controlplane/agent";
 import type { Delegation } from "@arctic/core/access";
 import { messageOf } from "@arctic/dataplane";
-import { endpointOf, hostOf, isPrivateHost } from "../../gateway/devices/fresh-file.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { fileSourceOf } from "../../peer/policy/file-source.ts";
 import type { Identity } from "../provider/claims.ts";
 import { ProviderFailure } from "../provider/failure.ts";
 import type { SignedIn } from "../provider/openid.ts";
@@ -66,7 +65,7 @@ export class Trials {
     const name = "renewal";
     const remedy = "Allow refresh tokens for the client at the provider, and add offline_access to --scopes.";
     if (refreshToken === undefined)
-      return { name, text: "the provider sent no refresh token, so every lease ends after its time", remedy };
+      return { name, text: "the provider sent no refresh token, so leases cannot be renewed automatically", remedy };
     const answer = await this.#provider.renew(this.#delegation(), refreshToken, () => {}).catch(asFailure);
     if (answer instanceof ProviderFailure) return { name, text: answer.message, remedy };
     if (answer === undefined)
@@ -88,10 +87,10 @@ export class Trials {
       return { name, text: "the gateway serves no devices", remedy: "Run arctic doctor on that host." };
     const endpoint = endpointOf({ person: {} }, policy.deviceDefaults, gateway);
     if (!isPrivateHost(hostOf(endpoint)) || isPrivateHost(new URL(page).hostname))
-      return { name, text: `files dial ${endpoint} over UDP` };
+      return { name, text: `devices connect to ${endpoint} over UDP` };
     return {
       name,
-      text: `files dial ${endpoint}, which is private although the page is public`,
+      text: `devices connect to ${endpoint}, which is private although the page is public`,
       remedy: "Set the public address: arctic devices defaults --endpoint HOST:PORT",
     };
   }
@@ -103,6 +102,6 @@ function groupsCheck({ groups, received }: Identity): SignInCheck {
     name: "groups",
     text: `none, so this person would be refused. The provider sent ${received}`,
     remedy:
-      "Give --groups-claim and --group a claim and a value that arrive. The provider may need a scope or a mapper for them.",
+      "Set --groups-claim and --group to a claim and a value that the provider sends. The provider may need a scope or a mapper for them.",
   };
 }

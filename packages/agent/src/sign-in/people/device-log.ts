@@ -1,10 +1,10 @@
 /** Writes this gateway's log of added and ended devices, and finds the devices that its records of people lack. */
 import { randomBytes } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
+import { jsonFromBody } from "@arctic/controlplane/agent";
 import { LIMITS, type LiveRecord } from "@arctic/core";
 import { DEVICE_LOG, DEVICE_LOG_RECORDS, type DeviceLogBody, deviceLogIn, type LogEntry } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { jsonFromBody } from "../../peer/own-record.ts";
 import { MAX_BODY_BYTES, type OwnDevice } from "./roster.ts";
 
 /** Peers erase the earlier versions of the delegation after their retention. An older enrolment may have ended unnoticed. */

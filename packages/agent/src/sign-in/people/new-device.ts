@@ -1,10 +1,10 @@
 /** Checks the key of a device that a person enrols, and chooses its address. */
 import { createPublicKey, diffieHellman, generateKeyPairSync, randomInt } from "node:crypto";
 import { reservedAddresses } from "@arctic/controlplane";
+import { deviceServiceOf } from "@arctic/controlplane/agent";
 import { type Delegation, freeAddress } from "@arctic/core/access";
 import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { ENROLMENTS, peopleIn } from "@arctic/core/internal";
-import { deviceServiceOf } from "../../gateway/network/device-files.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { Refusal } from "../refusal.ts";
 

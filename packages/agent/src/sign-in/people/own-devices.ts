@@ -2,13 +2,11 @@ import type { PageDevice, PageFile, PageSession } from "@arctic/client/internal"
 import { issuedFileOf } from "@arctic/client/portable";
 import type { DeviceState } from "@arctic/client/schema";
 import { deviceRangeOf } from "@arctic/controlplane";
+import { type DeviceFiles, deviceFilesOf, emptyDraft, jsonFromBody } from "@arctic/controlplane/agent";
 import { rfc3339FromMs } from "@arctic/core";
 import type { AnyDevice, Delegation, Person } from "@arctic/core/access";
 import { enrolledNameOf, isDeviceLabel } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { jsonFromBody } from "../../peer/own-record.ts";
-import { type DeviceFiles, deviceFilesOf } from "../../peer/policy/device-files.ts";
-import { emptyDraft } from "../../peer/policy/empty-draft.ts";
 import { Refusal } from "../refusal.ts";
 import type { Directory } from "./directory.ts";
 import { isRenewed } from "./leases.ts";
@@ -64,7 +62,7 @@ export class OwnDevices {
       throw new Refusal("label_invalid", "the label is not valid");
     const all = [...this.#entry.devices, ...this.#elsewhere()];
     if (all.some((device) => device.label === label))
-      throw new Refusal("label_taken", `the person has a device ${label}`);
+      throw new Refusal("label_taken", `the person already has a device named ${label}`);
     if (all.length >= this.#delegation.devices_per_person)
       throw new Refusal("device_limit", `the person has ${all.length} devices`);
     checkNewKey(this.#peer, public_key);
@@ -140,7 +138,7 @@ export class OwnDevices {
       return { ...this.#factsOf(device), file_state: "unusable", reasons: ["an administrator has suspended it"] };
     const found = this.#inForce(device);
     const status = typeof found === "string" ? undefined : files.statusOf(found);
-    const problem = typeof found === "string" ? found : "its gateway serves no devices at present";
+    const problem = typeof found === "string" ? found : "its gateway is not accepting devices at the moment";
     if (status === undefined) return { ...this.#factsOf(device), file_state: "unusable", reasons: [problem] };
     // Without a lease, no rule selects the device, so a fresh file would lack routes that the device will need again.
     const reasons = status.reasons.filter(({ code }) => this.#person.has_lease || !code.startsWith("routes_"));
@@ -161,7 +159,7 @@ export class OwnDevices {
       (one) => one.public_key === public_key && one.person?.id === id && one.peer_id === peer_id,
     );
     if (!isInRange(address, this.#delegation)) return "its address is no longer valid, so it needs a new file";
-    if (device === undefined) return "it exceeds the limit of devices, or another device has its key or its address";
+    if (device === undefined) return "it exceeds the device limit, or another device uses the same key or address";
     const conflict = policy.access.conflictOf(device.name);
     return conflict === undefined ? device : `it ${conflict}`;
   }

@@ -1,4 +1,6 @@
 /** Reads a gateway's people from its records, and spreads changed people over the records again. Pure. */
+
+import { memoized } from "@arctic/controlplane/agent";
 import { canonicalJson, type JsonObject, type LiveRecord } from "@arctic/core";
 import {
   COMMON_LEASE_ID,
@@ -7,7 +9,6 @@ import {
   type PeopleBody,
   peopleIn,
 } from "@arctic/core/internal";
-import { memoized } from "../../gateway/devices/memoized.ts";
 
 export interface OwnDevice {
   readonly label: string;

@@ -8,7 +8,7 @@ import { startLoopbackCluster } from "@arctic/testkit/agents/loopback-cluster.ts
 import { runArctic } from "@arctic/testkit/cli/arctic.ts";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { expect, it, onTestFinished } from "vitest";
-import { STATE_REPORT } from "../../../src/peer/state-report.ts";
+import { STATE_REPORT } from "../../../../controlplane/src/records/state-report.ts";
 import { notificationsPath } from "../../../src/storage/state/agent-files.ts";
 import { startReceiver, WEBHOOK_SECRET } from "../../helpers/network/webhook-receiver.ts";
 

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import type { PageFile } from "@arctic/client/internal";
-import { createDeviceKeys } from "@arctic/controlplane";
+import { createDeviceKeys } from "@arctic/client/internal";
 import type { SignedRecord } from "@arctic/core";
 import { ENROLMENTS, personIdOf } from "@arctic/core/internal";
 import { createTlsIdentity, fingerprintOf } from "@arctic/dataplane";

@@ -1,6 +1,6 @@
 import { AsyncResource } from "node:async_hooks";
 import { describe, expect, it } from "vitest";
-import { Problem } from "../../../src/api/http/problem.ts";
+import { Problem } from "../../../../controlplane/src/changes/refusal.ts";
 import { Outcomes, requestIdFrom } from "../../../src/api/pipeline/idempotency.ts";
 import { systemClock } from "../../../src/base/host/clock.ts";
 import { createJournalingStore } from "../../../src/storage/store/idempotency-journal.ts";

@@ -4,8 +4,9 @@ import type { Identity, PeerBody, PeerId } from "@arctic/core";
 import { type Failover, SessionClaims, wireguardPublicKey } from "@arctic/core/access";
 import type { DataplaneIdentity } from "@arctic/dataplane";
 import { expect, test } from "vitest";
+import { announcedKeysOf } from "../../../../controlplane/src/records/device-service.ts";
 import { DeviceSync } from "../../../src/gateway/failover/device-sync.ts";
-import { announcedKeysOf, GatewayKeys } from "../../../src/gateway/failover/gateway-keys.ts";
+import { GatewayKeys } from "../../../src/gateway/failover/gateway-keys.ts";
 import { updatedPeerBody } from "../../../src/peer/own-record.ts";
 
 const FIRST: PeerId = `peer_${"1".repeat(26)}`;

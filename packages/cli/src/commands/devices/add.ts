@@ -1,5 +1,5 @@
 import type { DeviceInput } from "@arctic/client";
-import { createDeviceKeys } from "@arctic/controlplane";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { readName } from "@arctic/core/access";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";

@@ -1,6 +1,6 @@
 import type { PolicyChange } from "@arctic/client";
 import { inputOfDevice } from "@arctic/client";
-import { createDeviceKeys } from "@arctic/controlplane";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { isSuspended } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";

@@ -2,6 +2,7 @@
  * The parts of the client that do not depend on Node, and so also run in a browser.
  */
 
+export { createBatch, createDeviceKeys } from "@arctic/client/internal";
 export type { Settings } from "@arctic/client/portable";
 export {
   type BusyMachine,
@@ -49,8 +50,6 @@ export {
   type Configuration,
   changesSince,
   conflictText,
-  createBatch,
-  createDeviceKeys,
   deadGatewayHop,
   detailsOf,
   deviceFile,

@@ -1,0 +1,73 @@
+/** The decisions that only the agent needs. They read a cluster's records through a `RecordView`. */
+
+export type { ConnectionEnd } from "./access-check/device-ends.ts";
+export { endAt, isAbsent, isLapsed, isLockedOut, missingRoute } from "./access-check/device-ends.ts";
+export { endsOf, isSameFamily, type NamedEnds, namedEndsOf, resolverVerdict } from "./access-check/named-ends.ts";
+export { checkTraffic } from "./access-check/topology.ts";
+export {
+  type CheckedPair,
+  connectionChecker,
+  followPairs,
+  joinVerdicts,
+  withDevices,
+} from "./access-check/verdicts.ts";
+export { type Conditions, checkConditions, etagOf } from "./changes/conditions.ts";
+export { gatewayFault, issuedFileOf, refuseIfEnrolled, revocationToLift } from "./changes/devices.ts";
+export { effectsAt, stateOfPolicy, stepsOfPlan } from "./changes/effects.ts";
+export { emptyDraft } from "./changes/empty-draft.ts";
+export { etagFor, etagOfDefaults, existing, type Requested } from "./changes/items.ts";
+export type { Planned, Scene } from "./changes/planned.ts";
+export { Problem } from "./changes/refusal.ts";
+export { etagOfDelegation, termsOf } from "./changes/sign-in.ts";
+export { isRecordOf, isSameValue, knowledgeFor, needsWrite } from "./changes/statements.ts";
+export { latestOf, undoneBy } from "./changes/undoes.ts";
+export { firstMismatch, type Unsigned, unsignedSetOf } from "./changes/unsigned-set.ts";
+export { type ChangePlan, validateChanges } from "./changes/validate.ts";
+export { fileSourceOf } from "./device-files/file-source.ts";
+export { type DeviceFiles, deviceFilesOf } from "./device-files/files.ts";
+export { endpointOf, hostOf, isPrivateHost } from "./device-files/fresh-file.ts";
+export { approvalsIn, changeOf, gapsRevealedBy, type HistoryScene, historyKeyOf } from "./history/entries.ts";
+export { ENROLMENT_TYPES, hasPeople } from "./history/people.ts";
+export { SCOPE_BY_TYPE, serviceSubjectsOf, subjectsOf } from "./history/subjects.ts";
+export { legNameInto, networkEntries, serviceIdsInto } from "./host-plan/plan-from-access.ts";
+export { gatewaysIn, isApproved, planFromRegistry } from "./host-plan/plan-from-registry.ts";
+export { addressSeenFrom, hasNames, nameRecordsOf, needsResolvers } from "./host-plan/plan-resolver.ts";
+export { clientNames } from "./records/client-names.ts";
+export {
+  type AnnouncedKeys,
+  announcedKeysOf,
+  type DeviceService,
+  deviceServiceOf,
+  key,
+} from "./records/device-service.ts";
+export { gatewaysAhead, gatewaysWithoutKey, isMember } from "./records/failover-state.ts";
+export { GATEWAY_REPORT, withFormerNames } from "./records/gateway-hosts.ts";
+export {
+  fittedReport,
+  gatewayReportOf,
+  isReport,
+  probesOfTwins,
+  REPORT_KINDS,
+  reportBodyOf,
+  TICKET_REPORT,
+  twinsOf,
+} from "./records/gateway-record.ts";
+export { type HostPort, hostPortText, type LinkEnd, parseHostPort } from "./records/host-port.ts";
+export { jsonFromBody } from "./records/json-body.ts";
+export { bodyOf, heldServices, liveServices, type ServiceRecord } from "./records/live-services.ts";
+export { memoized } from "./records/memoized.ts";
+export { servesDashboard } from "./records/peer-fields.ts";
+export { plannedPolicyOf, policyOf } from "./records/policy-cache.ts";
+export { endOfSharedTicket, isSharedTicket, openSharedTickets } from "./records/shared-ticket.ts";
+export type { ServiceEnd } from "./records/state-report.ts";
+export {
+  type EndState,
+  isDown,
+  MAX_REPORT_BYTES,
+  STATE_REPORT,
+  type StateReport,
+  stateIn,
+  stateOfEnds,
+  stateReportOf,
+} from "./records/state-report.ts";
+export type { PlanSource, RecordView } from "./records/view.ts";

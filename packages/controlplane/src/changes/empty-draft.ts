@@ -1,0 +1,17 @@
+import type { PeerId } from "@arctic/core";
+import { parseCidr } from "@arctic/core/cidr";
+import type { Draft } from "../checks/draft.ts";
+import { gatewayReportOf } from "../records/gateway-record.ts";
+import type { RecordView } from "../records/view.ts";
+
+/** Returns the peer's present state, as a draft without edits. */
+export function emptyDraft(peer: RecordView): Draft {
+  const reportedLans = membersOf(peer)
+    .flatMap((id) => gatewayReportOf(peer, id)?.lans ?? [])
+    .flatMap((text) => parseCidr(text) ?? []);
+  return { present: peer.policy, networks: [], devices: [], rules: [], servers: [], domains: [], reportedLans };
+}
+
+export function membersOf(peer: RecordView): PeerId[] {
+  return [peer.identity.peerId, ...peer.otherMembers().map(({ peerId }) => peerId)].sort();
+}

@@ -1,0 +1,173 @@
+/** Plans a change set's networks and rules. Both are signed under the networks' first names. */
+
+import { droppedRestriction } from "@arctic/client/internal";
+import { valueOfNetwork, valueOfRule } from "@arctic/client/schema";
+import type { SigningFacts } from "@arctic/client/signing";
+import type { PeerView } from "@arctic/core";
+import type { NamedServer } from "@arctic/core/access";
+import {
+  Access,
+  capabilitiesOf,
+  firstNames,
+  firstNamesFor,
+  hostsIn,
+  MOST,
+  type Network,
+  type Rule,
+  withNames,
+} from "@arctic/core/access";
+import { hostSelectedBy, selectorOfPeer } from "@arctic/core/internal";
+import { type Edit, itemsAfter, untouched } from "../checks/draft.ts";
+import { gatewayReportOf } from "../records/gateway-record.ts";
+import { type Requested, signedPartOf, withTargets } from "./items.ts";
+import { checkAddresses, type Planned, type Scene } from "./planned.ts";
+import { Problem } from "./refusal.ts";
+import { needsWrite } from "./statements.ts";
+
+export function planNetworks(scene: Scene, changes: readonly Requested<"network">[]): (Planned & Edit<Network>)[] {
+  const { policy } = scene;
+  const targets = withTargets(policy, policy.networks, changes);
+  const names = new Set(untouched(policy.networks, targets).map(({ name }) => name));
+  const takenFirstNames = new Set(policy.networks.map(({ name, first_name = name }) => first_name));
+  const groups = new Set(
+    [...policy.networks, ...changes.map(({ value }) => value)].flatMap((one) => one?.groups ?? []),
+  );
+  return targets.map(({ change, before }) => {
+    const typed = before?.first_name === undefined ? {} : { [before.name]: before.first_name };
+    if (change.value === null) return { change, before, facts: { typed } };
+    const { name = change.name } = change.value;
+    if (names.has(name)) throw new Problem("ALREADY_EXISTS", `the network ${name} exists already: choose another name`);
+    names.add(name);
+    const isFree = (one: string) => !takenFirstNames.has(one) && (one === name || !groups.has(one));
+    const first = before === undefined ? firstNamesFor(name).find(isFree) : (before.first_name ?? before.name);
+    const naming = name === before?.name ? undefined : namingFor(scene, name, first);
+    takenFirstNames.add(first ?? name);
+    const value = valueOfNetwork(change.value);
+    const after = { ...value, name, first_name: first === name ? undefined : first };
+    checkGateways(scene, after, before);
+    const is_unchanged = !needsWrite({ policy }, `network:${first}`, before && signedPartOf(before), value);
+    const facts = is_unchanged && naming === undefined ? undefined : { typed, naming, is_unchanged };
+    return { change, before, after, facts };
+  });
+}
+
+/**
+ * Returns the network's names if they need a record, or else `undefined`. Throws Problem if the network cannot have
+ * this name.
+ */
+function namingFor({ peer, policy }: Scene, name: string, first_name: string | undefined): SigningFacts["naming"] {
+  const former = policy.namesOf(first_name ?? name);
+  if (first_name === undefined || (former.length >= MOST.names && !former.includes(name)))
+    throw new Problem("CONFLICT", `the name ${name} or its network was used too often: choose another one`);
+  if (first_name === name && (former.at(-1) ?? name) === name) return undefined;
+  const outdated = peer.otherAgents().filter(({ peerId }) => !capabilitiesOf(peer.bodyOf(peerId)).knowsRenames);
+  if (outdated.length === 0) return { first_name, former: [...former] };
+  const names = outdated.map(({ peerId }) => peer.nameOf(peerId) || peerId).join(", ");
+  throw new Problem("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);
+}
+
+function checkGateways({ peer, invited, joining }: Scene, network: Network, before: Network | undefined): void {
+  for (const text of [network.cidr, network.as]) checkAddresses(text);
+  const stranger = network.peer_ids.find(
+    (id) => !peer.node.peers.isMember(id) && !joining.has(id) && !before?.peer_ids.includes(id) && !invited().has(id),
+  );
+  if (stranger !== undefined)
+    throw new Problem("INVALID_REQUEST", `body.peer_ids: ${stranger} is not a member of this cluster; add it first`);
+  const outdated = network.peer_ids.find((id) => {
+    const report = gatewayReportOf(peer, id);
+    return report === undefined
+      ? peer.bodyOf(id)?.pegasus !== undefined && !capabilitiesOf(peer.bodyOf(id)).reportsSite
+      : !report.plan_level;
+  });
+  if (network.own_address && !before?.own_address && outdated !== undefined)
+    throw new Problem(
+      "CONFLICT",
+      `${peer.nameOf(outdated)} cannot have an address of its own: upgrade Arctic there first`,
+    );
+  const follower = network.peer_ids.find((id) => peer.isFollower(id));
+  if (follower !== undefined)
+    throw new Problem(
+      "INVALID_REQUEST",
+      `body.peer_ids: ${peer.nameOf(follower)} runs no agent, so it cannot be a gateway`,
+    );
+}
+
+/** @param networks the set's edits of networks. The rules use the names that the networks have afterwards. */
+export function planRules(
+  scene: Scene,
+  changes: readonly Requested<"rule">[],
+  networks: readonly Edit<Network>[],
+  servers: readonly Edit<NamedServer>[],
+): (Planned & Edit<Rule>)[] {
+  if (changes.length === 0) return [];
+  const { policy } = scene;
+  const access = new Access(
+    itemsAfter<Network>(policy.networks, networks),
+    [],
+    itemsAfter<NamedServer>(policy.servers, servers),
+    [],
+    [],
+    policy.access.hosts,
+  );
+  const namesBefore = firstNames(policy.networks);
+  const namesAfter = firstNames(itemsAfter<Network>(policy.networks, networks));
+  return withTargets(policy, policy.rules, changes).map(({ change, before }) => {
+    const { name } = change;
+    if (change.value === null) return { change, before, facts: {} };
+    const dropped = droppedRestriction("rule", before, change.value);
+    if (dropped !== undefined)
+      throw new Problem(
+        "CONFLICT",
+        `the rule ${name} has the field ${dropped}, which this request omits: upgrade the program that sent it, repeat the field, or set it to "never"`,
+      );
+    const opens_gateways = opensGateways(scene, access, { ...change.value, name }, before) || undefined;
+    const value = {
+      ...valueOfRule({ ...change.value, opens_gateways }),
+      proxy: change.value.proxy === false ? false : undefined,
+    };
+    const signedBefore = before && signedPartOf(withNames(before, namesBefore));
+    const isWritten = needsWrite({ policy }, `rule:${name}`, signedBefore, withNames(value, namesAfter));
+    const selectors = new Set([...value.from, ...value.to]);
+    const typed = Object.fromEntries([
+      ...[...namesAfter].filter(([selector]) => selectors.has(selector)),
+      ...gatewayIdsIn(scene, access, value.to),
+    ]);
+    return { change, before, after: { ...value, name }, facts: isWritten ? { typed, opens_gateways } : undefined };
+  });
+}
+
+/** Maps each gateway's name among the selectors to the selector with its id, unless an agent would not understand that. */
+function gatewayIdsIn({ peer }: Scene, access: Access, selectors: readonly string[]): [string, string][] {
+  const named = selectors.flatMap((selector): [string, string][] => {
+    const isGateway = access.select(selector).isGateway && peer.policy.access.select(selector).isGateway;
+    const host = isGateway ? hostSelectedBy(selector, access.hosts) : undefined;
+    return host === undefined ? [] : [[selector, selectorOfPeer(host.peer_id)]];
+  });
+  const isKnown = ({ peerId }: PeerView) => capabilitiesOf(peer.bodyOf(peerId)).knowsGatewayIds;
+  return named.length > 0 && peer.otherAgents().every(isKnown) ? named : [];
+}
+
+/**
+ * Unless the request decides, a rule opens gateways from the moment that it gains an address which is a gateway's, or may
+ * turn out to be. Other edits keep the field, so a rule from an earlier release opens nothing. Throws Problem.
+ */
+function opensGateways(scene: Scene, access: Access, rule: Rule, before: Rule | undefined): boolean {
+  if (rule.opens_gateways !== undefined) return rule.opens_gateways;
+  if (before?.opens_gateways) {
+    if (!scene.leavesGatewaysClosed(rule.name)) return true;
+    throw new Problem(
+      "CONFLICT",
+      `the rule ${rule.name} opens a gateway, and this request would close it: upgrade the program that sent it`,
+    );
+  }
+  const mayBeGateway = (selector: string): boolean => {
+    const selection = access.select(selector);
+    if (selection.isGateway || hostsIn(selection).length === 0) return false;
+    return (
+      access.gatewaysNamedIn([selector]).length > 0 || selection.networks.some((one) => access.hasUnknownGateway(one))
+    );
+  };
+  return (
+    rule.to.some((one) => !before?.to.includes(one) && mayBeGateway(one)) && !scene.leavesGatewaysClosed(rule.name)
+  );
+}

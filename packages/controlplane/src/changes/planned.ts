@@ -1,0 +1,46 @@
+/** The types that the planners of networks, devices, failovers and rules share. */
+
+import type { PolicyChange } from "@arctic/client/schema";
+import type { SigningFacts } from "@arctic/client/signing";
+import type { PeerId } from "@arctic/core";
+import type { Device, Policy } from "@arctic/core/access";
+import { forbiddenRangeText } from "../checks/mistakes.ts";
+import type { RecordView } from "../records/view.ts";
+import { Problem } from "./refusal.ts";
+
+/** Everything that a change set is validated against. */
+export interface Scene {
+  readonly peer: RecordView;
+  readonly policy: Policy;
+  /** The hosts that have an open ticket. */
+  readonly invited: () => ReadonlySet<string>;
+  /** The hosts that count as members although they have not joined yet. */
+  readonly joining: ReadonlySet<PeerId>;
+  /** The devices in the caller's signed records. Another agent may have chosen their addresses. */
+  readonly signedDevices: () => readonly Device[];
+  /** False if the caller has signed its records without the suspension that the agent asked for. */
+  readonly signsSuspensions: () => boolean;
+  /** True if the caller has signed this rule without `opens_gateways`. */
+  readonly leavesGatewaysClosed: (rule: string) => boolean;
+  /** True if the caller has signed the delegation without `max_age_seconds`. */
+  readonly omitsMaxAge: () => boolean;
+  /** Whether the caller's command is a resumption. */
+  readonly isResuming: boolean;
+}
+
+/** A valid change. */
+export interface Planned {
+  readonly change: PolicyChange;
+  /** Absent if the change needs no record. */
+  readonly facts: SigningFacts | undefined;
+  /** True if the device may have a key that was once revoked. */
+  readonly reinstates?: boolean;
+  /** The device that has this device's key until the set deletes it. */
+  readonly renames?: string | undefined;
+}
+
+/** Throws Problem if no exit would carry traffic to the CIDR. */
+export function checkAddresses(text: string | undefined): void {
+  const refusal = forbiddenRangeText(text);
+  if (refusal !== undefined) throw new Problem("INVALID_CIDR", refusal);
+}

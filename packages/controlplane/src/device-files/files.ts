@@ -1,0 +1,70 @@
+/** The WireGuard files of devices: their content and their state. */
+import type { DeviceTunnel, FileStatus } from "@arctic/client/schema";
+import type { PeerId } from "@arctic/core";
+import { type Device, deviceIpv6Address, endOfDevice, type Traffic } from "@arctic/core/access";
+import { formatCidr } from "@arctic/core/cidr";
+import { checkTraffic } from "../access-check/topology.ts";
+import { memoized } from "../records/memoized.ts";
+import type { RecordView } from "../records/view.ts";
+import { fileSourceOf } from "./file-source.ts";
+import { type FileSource, type FreshFile, freshFilesOf } from "./fresh-file.ts";
+import { outdatedReasons, revisionOf } from "./outdated.ts";
+import { fileWarnings } from "./warnings.ts";
+
+/** Computes files for one request. Both methods return `undefined` if the device's gateway serves no devices. */
+export interface DeviceFiles {
+  tunnelOf(device: Device): DeviceTunnel | undefined;
+  /** An expired device has no status either, because no rule applies to it. */
+  statusOf(device: Device): FileStatus | undefined;
+}
+
+export function deviceFilesOf(peer: RecordView, range: string | undefined, now: number): DeviceFiles {
+  const { policy } = peer;
+  const source = fileSourceOf(peer, policy, range);
+  const freshFileOf = freshFilesOf(source);
+  const revisionOfFile = memoized(revisionOf);
+  // Following a connection computes the plans of its gateways, so do it once for each gateway and resolver.
+  const isCarried = memoized(
+    (_: PeerId, traffic: Traffic) => checkTraffic(peer, traffic).is_allowed,
+    (gateway, { destination }) => `${gateway} ${destination.value}`,
+  );
+  const warningsOf = memoized((file: FreshFile, device: Device) =>
+    fileWarnings(source, device, file, (traffic) => isCarried(device.peer_id, traffic)),
+  );
+
+  return {
+    tunnelOf: (device) => {
+      const file = freshFileOf(device);
+      return file && tunnelFrom(file, device, source);
+    },
+    statusOf: (device) => {
+      const file = endOfDevice(device) > now ? freshFileOf(device) : undefined;
+      if (file === undefined) return undefined;
+      const issued = policy.issuedFileOf(device);
+      const reasons = issued === undefined ? [] : outdatedReasons(issued, file, device.address);
+      return {
+        state: issued === undefined ? "unrecorded" : reasons.length > 0 ? "outdated" : "current",
+        issued_at: issued?.changed_at,
+        reasons,
+        warnings: warningsOf(file, device),
+        revision: `${revisionOfFile(file)}-${device.address}`,
+      };
+    },
+  };
+}
+
+function tunnelFrom(file: FreshFile, { name, address }: Device, { access }: FileSource): DeviceTunnel {
+  const connections = access.connections((from) => from.device === name);
+  return {
+    gateway_key: file.gateway.publicKey,
+    endpoint: file.endpoint,
+    // A full tunnel also routes IPv6, which Arctic does not carry, so that IPv6 cannot bypass the tunnel. Some systems
+    // ignore that route unless the interface has an IPv6 address.
+    routes: [...file.routes.map(formatCidr), ...(file.isFullTunnel ? ["::/0"] : [])],
+    ipv6_address: file.isFullTunnel ? deviceIpv6Address(address) : undefined,
+    dns: [...file.dns],
+    search_domains: [...file.searchDomains],
+    mtu: file.mtu,
+    reaches: connections.map(({ to, ports }) => ({ to, ports: ports && [...ports] })),
+  };
+}
