@@ -1,11 +1,12 @@
 /**
  * Makes the calls of a simulated fleet, and checks each result against what all replicas really hold. A call that
- * rejects fails the history, because no history draws a documented reason for that.
+ * rejects fails the history, unless the manual gives its reason.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Random } from "@arctic/testkit/base/random.ts";
 import * as z from "zod";
 import { clock } from "../../../packages/host/src/base/clock.ts";
+import type { HostWarning } from "../../../packages/host/src/device/contract.ts";
 import type { HostNode } from "../../../packages/host/src/node/contract.ts";
 import { openNodeOn } from "../../../packages/host/src/node/open-node.ts";
 import { type Computer, Process, World } from "../team/world.ts";
@@ -46,6 +47,7 @@ interface Write {
 }
 
 const addressOf = (machine: number): string => `10.0.0.${machine + 1}`;
+const clusterOf = ({ node }: Member): string => node.core.node.cluster.id;
 const valuesIn = (list: readonly { id: string; value: number }[]): Values =>
   Object.fromEntries(list.map(({ id, value }) => [id, value]));
 
@@ -59,6 +61,8 @@ export class Witness {
   readonly #disk: Computer["disk"] = new Map();
   /** The values on the disk of a replica that has stopped. */
   #stored: Values = {};
+  #storedSecret = "";
+  #storedCluster = "";
   #opening = 0;
   #count = 0;
 
@@ -91,7 +95,7 @@ export class Witness {
       const isFirst = this.running.length + this.#opening === 0;
       const started = this.started;
       this.#opening += 1;
-      const node = await openNodeOn(this.world.platformOf(process), {
+      const options = {
         name,
         kinds,
         shared,
@@ -99,8 +103,19 @@ export class Witness {
         seeds: MACHINES.map((one) => `${addressOf(one)}:1`),
         listen: true,
         store: hasStore ? "disk" : undefined,
-        onWarning: ({ code }) => void warnings.push(code),
+        onWarning: ({ code }: HostWarning) => void warnings.push(code),
+      } as const;
+      const platform = this.world.platformOf(process);
+      const node = await openNodeOn(platform, options).catch((error: unknown) => {
+        // The manual's reason: the store has missed a change of the secret, and no member of its cluster runs.
+        const isOrphan =
+          !secret.includes(this.#storedSecret) && !this.running.some((one) => clusterOf(one) === this.#storedCluster);
+        if (!hasStore || !isOrphan) throw error;
+        disk.clear();
+        this.#stored = {};
+        return openNodeOn(platform, options);
       });
+      if (hasStore) this.#storedSecret = secret[0] ?? "";
       this.#opening -= 1;
       const tookMs = this.world.elapsedMs - startedAt;
       // A store that lacks the present secret opens only once a seed has answered.
@@ -164,7 +179,10 @@ export class Witness {
   }
 
   kill(member: Member): void {
-    if (member.hasStore) this.#stored = valuesIn(member.node.flags.list());
+    if (member.hasStore) {
+      this.#stored = valuesIn(member.node.flags.list());
+      this.#storedCluster = clusterOf(member);
+    }
     this.world.kill(member.process);
     this.running.splice(this.running.indexOf(member), 1);
     this.#sources.delete(member);

@@ -10,6 +10,7 @@ import {
   type NodeOptions,
   type Notice,
   type PeerBody,
+  type PeerId,
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
@@ -234,8 +235,7 @@ export class Engine {
       }
       if (hasPassed || !isGreeted(this)) {
         if (unlinked.length === 0 || check.statuses().some(({ is_leaving }) => !is_leaving)) break;
-        for (const { peerId } of isDialling ? [] : unlinked.slice(0, DIALLED_HEIRS))
-          this.#driver.feed({ type: "path_works", peer: peerId });
+        if (!isDialling) for (const { peerId } of unlinked.slice(0, DIALLED_HEIRS)) this.#dialNow(peerId);
         isDialling = true;
       }
       this.#driver.feed({ type: "wake" });
@@ -269,6 +269,12 @@ export class Engine {
       for (const address of this.#addressesToTry) this.tryFeed({ type: "join", address });
       this.#scheduleRedial();
     });
+  }
+
+  #dialNow(peer: PeerId): void {
+    const record = this.node.registry.get("peer", peer, peer);
+    const [address] = record !== undefined && "body" in record ? (record.body as PeerBody).addresses : [];
+    if (address !== undefined && !this.isStoreFailing) this.#driver.feed({ type: "join", address });
   }
 
   #closedError(): HostError {
