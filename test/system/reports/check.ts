@@ -34,7 +34,7 @@ interface Listed {
 }
 
 /** Forms a healthy cluster, opens its dashboard, and removes both after `use`. */
-export async function withCluster(use: (sites: Sites, tools: Tools, dashboard: Call) => Promise<void>): Promise<void> {
+async function withCluster(use: (sites: Sites, tools: Tools, dashboard: Call) => Promise<void>): Promise<void> {
   const sites = await makeHosts(placesOf(SETUP));
   await withCleanup(sites.destroy, async () => {
     await wireUp(sites, SETUP);
