@@ -1,3 +1,5 @@
+/** The agent as programs and `main.ts` see it. */
+
 import * as nodeCrypto from "node:crypto";
 import { type Crypto, cryptoFromNode, type Notice } from "@arctic/core";
 import { lastCrashIn, RecentLines } from "@arctic/dataplane";

@@ -1,6 +1,6 @@
 import type { Bootstrap, Bootstrapped, Join } from "@arctic/client/schema";
 import { createSecret } from "@arctic/client/signing";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import {
   base64urlFromBytes,
   bytesFromBase64url,
@@ -25,11 +25,11 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
-import { problemFromRejection, throwIfRejected } from "./api/http/problem.ts";
+import { refusalFromRejection, throwIfRejected } from "./api/http/refusals.ts";
 import { AGENT_VERSION } from "./base/host/version.ts";
 import { FEATURES } from "./compat/features.ts";
 import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./storage/state/peer-key.ts";
-import type { Change, LocalMetadata, Store } from "./storage/store/store.ts";
+import type { LocalMetadata, Store, StoreChange } from "./storage/store/store.ts";
 
 export interface BootstrapParts {
   readonly crypto: Crypto;
@@ -49,17 +49,17 @@ export interface NewPeer {
   readonly reply: Bootstrapped;
 }
 
-/** Verifies the license in a bootstrap request. `isRootLimited`: its root may sign for one customer only. Throws Problem. */
+/** Verifies the license in a bootstrap request. `isRootLimited`: its root may sign for one customer only. Throws Refusal. */
 export function validateLicense(crypto: Crypto, roots: readonly LicenseRoot[], document: unknown, now: Millis) {
   if (roots.length === 0) {
-    throw new Problem("LICENSE_INVALID", "this agent has no license root: set ARCTIC_LICENSE_ROOTS and restart it");
+    throw new Refusal("LICENSE_INVALID", "this agent has no license root: set ARCTIC_LICENSE_ROOTS and restart it");
   }
   const checked = checkLicense(crypto, roots, document);
-  if (!checked.ok) throw problemFromRejection(checked.rejection);
+  if (!checked.ok) throw refusalFromRejection(checked.rejection);
   const license = checked.value;
   const state = licenseStateAt(license, now);
   if (state === "read_only" || state === "suspended") {
-    throw new Problem(
+    throw new Refusal(
       "LICENSE_EXPIRED",
       `the license ${license.license_id} expired at ${license.expires_at}: use a renewed one`,
     );
@@ -69,7 +69,7 @@ export function validateLicense(crypto: Crypto, roots: readonly LicenseRoot[], d
 }
 
 /**
- * Makes this host a peer and the founder of its own cluster, completely or not at all. Throws Problem and StoreError.
+ * Makes this host a peer and the founder of its own cluster, completely or not at all. Throws Refusal and StoreError.
  */
 export function bootstrapPeer(
   parts: BootstrapParts,
@@ -96,7 +96,7 @@ export function bootstrapPeer(
 }
 
 /**
- * Makes this host a peer and a member of the cluster that invited it, completely or not at all. Throws Problem and
+ * Makes this host a peer and a member of the cluster that invited it, completely or not at all. Throws Refusal and
  * StoreError.
  */
 export function joinPeer(parts: BootstrapParts, license: License, request: Join, now: Millis): Omit<NewPeer, "reply"> {
@@ -126,14 +126,14 @@ function invitedIdentity(crypto: Crypto, { peer_id, secret_key }: Join): Identit
   const secretKey = bytesFromBase64url(secret_key) ?? new Uint8Array();
   const publicKey = crypto.publicKeyOf(secretKey);
   if (peerIdFromKey(crypto, publicKey, mintedAt(peer_id)) === peer_id) return { peerId: peer_id, publicKey, secretKey };
-  throw new Problem("INVALID_REQUEST", `body.secret_key: not the key of ${peer_id}`);
+  throw new Refusal("INVALID_REQUEST", `body.secret_key: not the key of ${peer_id}`);
 }
 
 /**
  * Writes the key to a temporary file, commits everything else in one transaction, and then renames the key file. If the
  * agent is killed in between, the next start finishes this or cleans up.
  */
-function commitPeer({ store, stateDir }: BootstrapParts, { secretKey }: Identity, change: Change): void {
+function commitPeer({ store, stateDir }: BootstrapParts, { secretKey }: Identity, change: StoreChange): void {
   if (store.refusal !== undefined) throw store.refusal;
   preparePeerKey(stateDir, secretKey);
   try {
@@ -164,7 +164,7 @@ interface NewMember {
   readonly request: Pick<Bootstrap, "name" | "description" | "addresses">;
 }
 
-/** Verifies the decisions with a temporary node, which also signs the peer's own record. Throws Problem. */
+/** Verifies the decisions with a temporary node, which also signs the peer's own record. Throws Refusal. */
 function memberRecords(parts: BootstrapParts, member: NewMember, now: Millis): readonly SignedRecord[] {
   const { identity, license, metadata, decisions, request } = member;
   // The node handles only two inputs, so its clock need not advance.

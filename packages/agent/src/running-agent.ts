@@ -1,9 +1,11 @@
+/** Starts and stops the parts of an agent: its store, its peer, its HTTP API and its monitoring. */
+
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { fileURLToPath } from "node:url";
 import type { Bootstrap, Bootstrapped, Join } from "@arctic/client/schema";
 import { hashSecret } from "@arctic/client/signing";
-import { Problem, parseHostPort } from "@arctic/controlplane/agent";
+import { parseHostPort, Refusal } from "@arctic/controlplane/agent";
 import {
   base64urlFromBytes,
   type Crypto,
@@ -326,13 +328,13 @@ function hostNames({ advertise }: AgentConfig): string[] {
   return [...new Set(["arctic-agent", "localhost", hostname(), ...announced, "127.0.0.1", "::1", ...own])];
 }
 
-function alreadyBootstrapped(peer: LocalPeer): Problem {
+function alreadyBootstrapped(peer: LocalPeer): Refusal {
   const { peer_id } = peer.metadata;
-  return new Problem("ALREADY_BOOTSTRAPPED", `this host is already the peer ${peer_id}`, { peer_id });
+  return new Refusal("ALREADY_BOOTSTRAPPED", `this host is already the peer ${peer_id}`, { peer_id });
 }
 
-function remoteBootstrapForbidden(license: License): Problem {
-  return new Problem(
+function remoteBootstrapForbidden(license: License): Refusal {
+  return new Refusal(
     "FORBIDDEN",
     `the root ${license.key_id} may sign for every customer, so its licenses can bootstrap a host only from that host: run the command there, or use the recovery token`,
   );

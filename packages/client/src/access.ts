@@ -7,7 +7,7 @@ import { backoffMs } from "@arctic/core/internal/pacing";
 import { capabilitiesOfAgent, emptyIfUnknown, isUnknownQuery, lacksApprovals } from "./compat/old-agents.ts";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
-import type { CallHeaders, Parts, Session } from "./http/session.ts";
+import type { CallHeaders, HttpSession, Parts } from "./http/session.ts";
 import { nameMethods } from "./names.ts";
 import { allPages } from "./pages.ts";
 import { issuedFileOf } from "./portable/issued-file.ts";
@@ -46,7 +46,7 @@ import {
 const SIGNING_TRIES = 5;
 const RETRY_MS = 25;
 
-export function accessMethods(session: Session, extra: CallHeaders) {
+export function accessMethods(session: HttpSession, extra: CallHeaders) {
   const call = <N extends OperationName>(name: N, parts: Parts = {}, headers = extra) =>
     session.call(OPERATIONS[name], parts, headers) as Promise<ReplyOf<N>>;
 

@@ -1,3 +1,5 @@
+/** The typed methods of the HTTP API. */
+
 import * as nodeCrypto from "node:crypto";
 import {
   admitPeer,
@@ -23,7 +25,7 @@ import { refounded, type UpgradedClient } from "./compat/cluster-upgrade.ts";
 import { isUnknownQuery } from "./compat/old-agents.ts";
 import { idToRevoke, oldHashOf, proofOfOldHash } from "./compat/old-credentials.ts";
 import { ApiError } from "./http/error.ts";
-import { type CallHeaders, type ClientOptions, type Parts, Session } from "./http/session.ts";
+import { type CallHeaders, type ClientOptions, HttpSession, type Parts } from "./http/session.ts";
 import { mergeMethods } from "./merge.ts";
 import { allPages } from "./pages.ts";
 import { prepareLogin } from "./portable/ticket.ts";
@@ -62,10 +64,10 @@ export type OnSecret = (client: { readonly client_id: ClientId; readonly client_
  * ```
  */
 export function createClient(options: ClientOptions) {
-  return clientOver(new Session(options), { peer: options.peer, idempotencyKey: undefined });
+  return clientOver(new HttpSession(options), { peer: options.peer, idempotencyKey: undefined });
 }
 
-function clientOver(session: Session, extra: CallHeaders) {
+function clientOver(session: HttpSession, extra: CallHeaders) {
   const call = <N extends OperationName>(name: N, parts: Parts = {}): Promise<ReplyOf<N>> =>
     session.call(OPERATIONS[name], parts, NEVER_RELAYED.has(name) ? { ...extra, peer: undefined } : extra) as Promise<
       ReplyOf<N>

@@ -11,13 +11,15 @@ export {
   joinVerdicts,
   withDevices,
 } from "./access-check/verdicts.ts";
+export { jsonFromBody } from "./base/json-body.ts";
+export { memoized } from "./base/memoized.ts";
+export { Refusal } from "./base/refusal.ts";
 export { type Conditions, checkConditions, etagOf } from "./changes/conditions.ts";
 export { gatewayFault, issuedFileOf, refuseIfEnrolled, revocationToLift } from "./changes/devices.ts";
 export { effectsAt, stateOfPolicy, stepsOfPlan } from "./changes/effects.ts";
 export { emptyDraft } from "./changes/empty-draft.ts";
 export { etagFor, etagOfDefaults, existing, type Requested } from "./changes/items.ts";
-export type { Planned, Scene } from "./changes/planned.ts";
-export { Problem } from "./changes/refusal.ts";
+export type { ChangeScene, Planned } from "./changes/planned.ts";
 export { etagOfDelegation, termsOf } from "./changes/sign-in.ts";
 export { isRecordOf, isSameValue, knowledgeFor, needsWrite } from "./changes/statements.ts";
 export { latestOf, undoneBy } from "./changes/undoes.ts";
@@ -53,9 +55,7 @@ export {
   twinsOf,
 } from "./records/gateway-record.ts";
 export { type HostPort, hostPortText, type LinkEnd, parseHostPort } from "./records/host-port.ts";
-export { jsonFromBody } from "./records/json-body.ts";
 export { bodyOf, heldServices, liveServices, type ServiceRecord } from "./records/live-services.ts";
-export { memoized } from "./records/memoized.ts";
 export { servesDashboard } from "./records/peer-fields.ts";
 export { plannedPolicyOf, policyOf } from "./records/policy-cache.ts";
 export { endOfSharedTicket, isSharedTicket, openSharedTickets } from "./records/shared-ticket.ts";

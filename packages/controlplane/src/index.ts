@@ -2,7 +2,7 @@
 
 export { inheritedRules, reservedAddresses } from "./checks/address-reuse.ts";
 export { type Draft, deviceRangeOf, type Edit, itemsAfter, untouched, written } from "./checks/draft.ts";
-export { forbiddenRangeText, mistakesIn } from "./checks/mistakes.ts";
+export { forbiddenRangeText, refusalsIn } from "./checks/refusals.ts";
 export { withDetail, withDetailOnly } from "./compat/fault-detail.ts";
 export { reasonForReplacing } from "./compat/old-revocations.ts";
 export { isUnknownField } from "./compat/refusals.ts";

@@ -61,10 +61,10 @@ async function main(): Promise<void> {
 
 async function check(config: Config): Promise<number> {
   const log = createLog({ format: "text", level: "error" });
-  const findings = await checkHost(await optionsFrom(config, log));
-  for (const { text } of findings) process.stdout.write(`${text}\n`);
-  if (findings.length === 0) process.stdout.write("nothing on this host blocks its services\n");
-  return findings.length === 0 ? 0 : 1;
+  const faults = await checkHost(await optionsFrom(config, log));
+  for (const { text } of faults) process.stdout.write(`${text}\n`);
+  if (faults.length === 0) process.stdout.write("nothing on this host blocks its services\n");
+  return faults.length === 0 ? 0 : 1;
 }
 
 async function cleanUp(config: Config): Promise<void> {

@@ -1,3 +1,5 @@
+/** Runs core's node for this host, and keeps the host's own record and its data plane in step with the cluster. */
+
 import type { RecordView } from "@arctic/controlplane/agent";
 import {
   gatewayReportOf,

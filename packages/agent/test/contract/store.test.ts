@@ -193,7 +193,7 @@ describe("the sqlite store on its file", () => {
     database.exec("INSERT INTO book VALUES ('a peer', '{')");
     database.close();
     const store = openSqliteStore(path);
-    expect(() => store.load()).toThrow(/holds data that no agent wrote .* restore it from a backup/);
+    expect(() => store.load()).toThrow(/is damaged, or was not written by arctic-agent .* restore it from a backup/);
     store.close();
   });
 

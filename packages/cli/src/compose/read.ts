@@ -8,7 +8,7 @@ import { expand } from "./expand.ts";
 import { type Compose, checkCompose } from "./schema.ts";
 import { substitute, type Variables } from "./variables.ts";
 
-const MISTAKES_SHOWN = 50;
+const REFUSALS_SHOWN = 50;
 
 export function readComposeText(path: string): string {
   return readText(path, "the compose file", configFailure);
@@ -104,13 +104,18 @@ export function asComposeFile<T>(path: string, read: () => T): T {
   }
 }
 
-interface Mistake extends Position {
+interface PlacedRefusal extends Position {
   readonly text: string;
 }
 
-function composeFailure<T>(path: string, all: readonly T[], describe: (one: T) => Mistake, isPartial = false): Failure {
+function composeFailure<T>(
+  path: string,
+  all: readonly T[],
+  describe: (one: T) => PlacedRefusal,
+  isPartial = false,
+): Failure {
   const lines = all
-    .slice(0, MISTAKES_SHOWN)
+    .slice(0, REFUSALS_SHOWN)
     .map(describe)
     .map(({ line, col, text }) => `${path}:${line}:${col}: ${text}`);
   if (all.length > lines.length) lines.push(`and ${all.length - lines.length} more`);

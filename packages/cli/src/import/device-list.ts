@@ -4,7 +4,7 @@ import { readName } from "@arctic/core/access";
 import { CsvError, parse } from "csv-parse/sync";
 import type { DeviceFlags } from "../devices/flags.ts";
 import { usageFailure } from "../host/failure.ts";
-import { checkCount, mistakeAt } from "./mistake.ts";
+import { checkCount, failureAt } from "./failure-at.ts";
 
 export interface DeviceRow {
   readonly line: number;
@@ -31,11 +31,11 @@ const SEPARATORS = [",", ";", "\t", "|"];
 const MAX_TITLE_LINES = 50;
 const MAX_LINE_CHARS = 4_096;
 
-/** Throws a Failure that names the line of the first mistake. */
+/** Throws a Failure that names the first line that it refuses. */
 export function readDeviceList(text: string): DeviceRow[] {
   const lines = text.split("\n").map((line) => (/^[\s,;|]*$|^\s*#|^"?sep=.{1,2}$/i.test(line) ? "" : line));
   const long = lines.findIndex(({ length }) => length > MAX_LINE_CHARS);
-  if (long >= 0) throw mistakeAt(long + 1, `the line has more than ${MAX_LINE_CHARS} characters`);
+  if (long >= 0) throw failureAt(long + 1, `the line has more than ${MAX_LINE_CHARS} characters`);
   const header = headerOf(lines);
   const skipped = header?.at ?? titleLength(lines);
   const records = recordsOf(lines.fill("", 0, skipped).join("\n"), header?.separator ?? SEPARATORS);
@@ -45,13 +45,13 @@ export function readDeviceList(text: string): DeviceRow[] {
   const lineByName = new Map<string, number>();
   return records.map(({ line, cells }) => {
     if (cells.some((cell, at) => cell !== "" && columns[at] === undefined))
-      throw mistakeAt(line, "a cell has no heading: begin the list with a row such as name,group,expires");
+      throw failureAt(line, "a cell has no heading: begin the list with a row such as name,group,expires");
     const filled = cells.flatMap((cell, at) => (cell === "" ? [] : [[columns[at], cell]]));
     const { name: given = "", group, ...flags }: Partial<Record<Column, string>> = Object.fromEntries(filled);
     const name = readName(given);
-    if (!name.ok) throw mistakeAt(line, `the device's name ${given === "" ? "is missing" : name.problem}`);
+    if (!name.ok) throw failureAt(line, `the device's name ${given === "" ? "is missing" : name.problem}`);
     if (lineByName.has(name.value))
-      throw mistakeAt(line, `${name.value} is also in line ${lineByName.get(name.value)}`);
+      throw failureAt(line, `${name.value} is also in line ${lineByName.get(name.value)}`);
     lineByName.set(name.value, line);
     return { line, name: name.value, flags: { ...flags, ...(group && { group: [group] }) } };
   });
@@ -110,7 +110,7 @@ function recordsOf(text: string, delimiter: string | string[]): CsvRecord[] {
     if (!(error instanceof CsvError)) throw error;
     const done = records.at(-1)?.line ?? 0;
     const next = text.split("\n").findIndex((line, at) => at >= done && line !== "");
-    throw mistakeAt(next + 1, "a quotation mark is misplaced, or is not closed");
+    throw failureAt(next + 1, "a quotation mark is misplaced, or is not closed");
   }
 }
 
@@ -119,8 +119,8 @@ function columnsOf({ line, cells }: CsvRecord): (Column | undefined)[] {
   const columns = cells.map(columnOf);
   const unknown = cells.find((cell, at) => cell !== "" && columns[at] === undefined);
   if (unknown !== undefined)
-    throw mistakeAt(line, `the column "${unknown}" is unknown: remove it, or use one of ${COLUMNS.join(", ")}`);
+    throw failureAt(line, `the column "${unknown}" is unknown: remove it, or use one of ${COLUMNS.join(", ")}`);
   const twice = columns.find((column, at) => column !== undefined && columns.indexOf(column) < at);
-  if (twice !== undefined) throw mistakeAt(line, `more than one column specifies ${twice}`);
+  if (twice !== undefined) throw failureAt(line, `more than one column specifies ${twice}`);
   return columns;
 }

@@ -1,6 +1,6 @@
 /** Recognises WireGuard configurations that are not wg-quick files, and says how to get such a file. Pure. */
 
-import { mistakeAt } from "./mistake.ts";
+import { failureAt } from "./failure-at.ts";
 
 const SHOWCONF =
   "While the interface is up, run wg showconf INTERFACE >wg0.conf, add the server's Address below [Interface], and import that file";
@@ -21,6 +21,6 @@ export function refuseOtherFormat(text: string): void {
   for (const [at, line] of text.split(/\r\n|\r|\n/).entries()) {
     const [setting = ""] = line.split("#");
     const [, why] = FORMATS.find(([pattern]) => pattern.test(setting)) ?? [];
-    if (why !== undefined) throw mistakeAt(at + 1, why);
+    if (why !== undefined) throw failureAt(at + 1, why);
   }
 }

@@ -6,7 +6,7 @@ import { type Cidr, formatAddress, formatCidr, networkOf, parseAnyAddress } from
 import { contains } from "@arctic/core/match";
 import { integerReader } from "@arctic/core/readers";
 import { labelsIn, type PeerLines } from "./client-names.ts";
-import { checkCount, mistakeAt } from "./mistake.ts";
+import { checkCount, failureAt } from "./failure-at.ts";
 import { refuseOtherFormat } from "./other-formats.ts";
 
 export interface ServerFile {
@@ -58,21 +58,21 @@ export function isServerFile(text: string): boolean {
   return /^[^\S\n]*(\[ *(interface|peer) *\]|(private|preshared)key *=)/im.test(text);
 }
 
-/** Throws a Failure that names the line of the first mistake. */
+/** Throws a Failure that names the first line that it refuses. */
 export function readServerFile(text: string): ServerFile {
   const lines = text.split(/\r\n|\r|\n/);
   const sections = sectionsOf(lines);
   const [server, second] = sections.filter(({ type }) => type === "interface");
-  if (server === undefined) throw mistakeAt(1, "the file has no [Interface] section: give the server's whole file");
-  if (second !== undefined) throw mistakeAt(second.line, "this is a second [Interface] section: import one server");
+  if (server === undefined) throw failureAt(1, "the file has no [Interface] section: give the server's whole file");
+  if (second !== undefined) throw failureAt(second.line, "this is a second [Interface] section: import one server");
   const listen = server.settings.findLast(({ key }) => key === "ListenPort");
   if (listen === undefined)
-    throw mistakeAt(server.line, "[Interface] has no ListenPort, as in a client's file: give the server's file");
+    throw failureAt(server.line, "[Interface] has no ListenPort, as in a client's file: give the server's file");
   const port = integerReader(1, 65_535)(listen.value);
-  if (!port.ok) throw mistakeAt(listen.line, "ListenPort is not a number from 1 to 65535");
+  if (!port.ok) throw failureAt(listen.line, "ListenPort is not a number from 1 to 65535");
   const privateKey = keyIn(server, "PrivateKey");
   if (privateKey === undefined)
-    throw mistakeAt(
+    throw failureAt(
       server.line,
       "[Interface] has no PrivateKey: add the key that wg show INTERFACE private-key prints",
     );
@@ -104,7 +104,7 @@ function refuseClientFile([peer, other]: readonly Section[], addresses: readonly
   const isAround = (text: string, cidr = networkOf(text) as Cidr): boolean =>
     cidr.prefix === 0 || (text === formatCidr(cidr) && own.some((one) => contains(cidr, one)));
   if (addressesIn(peer, "AllowedIPs").some((text) => isAround(text)))
-    throw mistakeAt(
+    throw failureAt(
       endpoint.line,
       "this is a client's file, whose only peer is its server: run the import on that server, with the server's file",
     );
@@ -135,7 +135,7 @@ function sectionsOf(lines: readonly string[]): Section[] {
     const section = sections.at(-1);
     // Text above the first section is a title, unless it is a setting.
     if (section === undefined && content.includes("="))
-      throw mistakeAt(line, "this setting appears before [Interface]");
+      throw failureAt(line, "this setting appears before [Interface]");
     if (type === undefined) section?.settings.push(...settingOf(content, line, section));
     if (section !== undefined) section.lastLine = line;
   }
@@ -145,12 +145,12 @@ function sectionsOf(lines: readonly string[]): Section[] {
 /** An empty value counts as no setting. */
 function settingOf(content: string, line: number, { type }: Section): Section["settings"] {
   const [, name = "", value = ""] = /^(\w{1,24})=(.*)$/.exec(content) ?? [];
-  if (name === "") throw mistakeAt(line, "expected [Interface], [Peer] or KEY = VALUE");
+  if (name === "") throw failureAt(line, "expected [Interface], [Peer] or KEY = VALUE");
   const key = Object.values(KEYS[type])
     .flat()
     .find((known) => known.toLowerCase() === name.toLowerCase());
   if (key === undefined)
-    throw mistakeAt(line, `WireGuard has no setting ${name} for ${type === "peer" ? "a peer" : "an interface"}`);
+    throw failureAt(line, `WireGuard has no setting ${name} for ${type === "peer" ? "a peer" : "an interface"}`);
   return value === "" ? [] : [{ key, value, line }];
 }
 
@@ -159,9 +159,9 @@ function clientsOf(sections: readonly Section[], labels: readonly (string | unde
   return sections.map((section, at) => {
     const { line, isDisabled } = section;
     const publicKey = keyIn(section, "PublicKey");
-    if (publicKey === undefined) throw mistakeAt(line, "[Peer] has no PublicKey");
+    if (publicKey === undefined) throw failureAt(line, "[Peer] has no PublicKey");
     if (lineByKey.has(publicKey))
-      throw mistakeAt(line, `this peer has the key of the peer in line ${lineByKey.get(publicKey)}: remove one`);
+      throw failureAt(line, `this peer has the key of the peer in line ${lineByKey.get(publicKey)}: remove one`);
     lineByKey.set(publicKey, line);
     return {
       line,
@@ -177,9 +177,9 @@ function clientsOf(sections: readonly Section[], labels: readonly (string | unde
 function keyIn({ settings }: Section, name: string): string | undefined {
   const [setting, second] = settings.filter(({ key }) => key === name);
   if (setting === undefined) return undefined;
-  if (second !== undefined) throw mistakeAt(second.line, `the section has a second ${name}: is a [Peer] line missing?`);
+  if (second !== undefined) throw failureAt(second.line, `the section has a second ${name}: is a [Peer] line missing?`);
   if (!/^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/.test(setting.value))
-    throw mistakeAt(setting.line, `${name} is not a WireGuard key, which has 44 characters`);
+    throw failureAt(setting.line, `${name} is not a WireGuard key, which has 44 characters`);
   return Buffer.from(setting.value, "base64").toString("base64url");
 }
 
@@ -192,13 +192,13 @@ function addressesIn({ settings, line: first }: Section, name: string): string[]
         .filter(Boolean)
         .map((text) => ({ text, line })),
     );
-  if (items.length > MOST.routes) throw mistakeAt(first, `${name} has more than ${MOST.routes} items`);
+  if (items.length > MOST.routes) throw failureAt(first, `${name} has more than ${MOST.routes} items`);
   const cidrs: string[] = [];
   for (const { text, line } of items) {
     // Since 2025, wg adds an item with "+", and removes one with "-".
     const [, sign, item = ""] = /^([+-]?)(.*)$/.exec(text) ?? [];
     const cidr = canonicalCidr(item);
-    if (cidr === undefined) throw mistakeAt(line, `${name} has an item that is not an address or a network`);
+    if (cidr === undefined) throw failureAt(line, `${name} has an item that is not an address or a network`);
     if (cidrs.includes(cidr)) cidrs.splice(cidrs.indexOf(cidr), 1);
     if (sign !== "-") cidrs.push(cidr);
   }

@@ -10,7 +10,7 @@ import { contains, overlaps } from "@arctic/core/match";
 import { nameFrom } from "../access/flags.ts";
 import type { ObservedAccess } from "../access/observe.ts";
 import { hostNetworkName } from "../access/own-address.ts";
-import { mistakeAt } from "./mistake.ts";
+import { failureAt } from "./failure-at.ts";
 import type { ServerClient, ServerFile } from "./server-file.ts";
 
 export interface ImportTarget {
@@ -78,11 +78,11 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
     }
     const { address, routed } = addressesOf(client, file);
     const holder = holderByAddress.get(address ?? "");
-    if (holder !== undefined) throw mistakeAt(line, `this peer's address ${address} is also used by ${holder}`);
+    if (holder !== undefined) throw failureAt(line, `this peer's address ${address} is also used by ${holder}`);
     if (address !== undefined) holderByAddress.set(address, `the peer in line ${line}`);
     const taken = address === undefined ? undefined : lanWith(address, lasting, target);
     if (taken !== undefined)
-      throw mistakeAt(
+      throw failureAt(
         line,
         `this peer's address ${address} overlaps ${taken}, and Arctic does not answer ARP for devices. Give such clients new files with arctic devices add`,
       );
@@ -91,7 +91,7 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
         cidrs.some((one) => routed.some((own) => own.prefix > 0 && overlaps(one, own))),
       ) ?? [];
     if (otherLine !== undefined)
-      throw mistakeAt(
+      throw failureAt(
         line,
         `this peer's AllowedIPs overlap those of the peer in line ${otherLine}: give each network to one peer`,
       );

@@ -37,7 +37,7 @@ export interface CarriedConfiguration {
   readonly joining: readonly PeerId[];
   /** The differences between the items as they are and as they are carried. */
   readonly notes: readonly string[];
-  readonly obstacles: readonly string[];
+  readonly refusals: readonly string[];
 }
 
 /**
@@ -97,7 +97,7 @@ export function carriedConfiguration(
     ),
     joining: [...new Set([...hostsIn(younger), ...younger.peers.map(({ id }) => id)])],
     notes,
-    obstacles: [
+    refusals: [
       ...clashing.map(({ type, settings }) =>
         type === "delegation"
           ? "both clusters have a sign-in, and a cluster can have only one: run arctic sign-in delete in one of them"

@@ -10,7 +10,7 @@ import { oneLine } from "../view/table.ts";
 import { type CarriedConfiguration, carriedConfiguration } from "./configuration.ts";
 import type { Side } from "./side.ts";
 
-export interface MergePlan extends Omit<CarriedConfiguration, "obstacles"> {
+export interface MergePlan extends Omit<CarriedConfiguration, "refusals"> {
   readonly older: Side;
   readonly younger: Side;
   /** The services to approve in the older cluster. */
@@ -31,26 +31,30 @@ export interface Move {
   readonly to: MemberAddress;
 }
 
-/** Throws a Failure that lists the obstacles. */
+/** Throws a Failure that lists each reason against the merge. */
 export async function planMerge(older: Side, younger: Side, key?: RootKey): Promise<MergePlan> {
-  const refuseIfAny = (obstacles: readonly string[]) => {
-    if (obstacles.length === 0) return;
-    const lines = obstacles.map((one) => `\n  - ${oneLine(one)}`).join("");
+  const refuseIfAny = (refusals: readonly string[]) => {
+    if (refusals.length === 0) return;
+    const lines = refusals.map((one) => `\n  - ${oneLine(one)}`).join("");
     throw new Failure(EXIT.general, "MERGE_REFUSED", `${younger.name} cannot merge into ${older.name}:${lines}`, {
       next: "Nothing was changed.",
-      details: { obstacles },
+      details: { obstacles: refusals },
     });
   };
-  if (isTransfer(older, younger)) refuseIfAny(await transferObstacles(older, younger, key));
+  if (isTransfer(older, younger)) refuseIfAny(await transferRefusals(older, younger, key));
   const arrived = new Set(older.peers.map(({ id }) => id));
   const hosts = younger.peers.filter(({ id }) => !arrived.has(id)).sort((a, b) => turnOf(a) - turnOf(b));
   const services = younger.services.filter(({ source_peer_id }) => !arrived.has(source_peer_id));
-  const { obstacles, ...carried } = carriedConfiguration(older, younger, await endpointsOfDevices(older, younger));
+  const { refusals: clashes, ...carried } = carriedConfiguration(
+    older,
+    younger,
+    await endpointsOfDevices(older, younger),
+  );
   refuseIfAny([
-    ...licenseObstacles(older, younger, hosts.length, services.length),
-    ...hostObstacles(older, younger, hosts),
-    ...approvalObstacles(older, younger, services),
-    ...obstacles,
+    ...licenseRefusals(older, younger, hosts.length, services.length),
+    ...hostRefusals(older, younger, hosts),
+    ...approvalRefusals(older, younger, services),
+    ...clashes,
   ]);
 
   const refusals: string[] = [];
@@ -119,7 +123,7 @@ function addressesOf({ peers }: Side): MemberAddress[] {
 
 const isTransfer = (older: Side, younger: Side): boolean => older.status.customer_id !== younger.status.customer_id;
 
-async function transferObstacles(older: Side, younger: Side, key: RootKey | undefined): Promise<string[]> {
+async function transferRefusals(older: Side, younger: Side, key: RootKey | undefined): Promise<string[]> {
   if (key === undefined)
     return [
       `they belong to different customers, ${younger.status.customer_id} and ${older.status.customer_id}: add --license-key with the license key of ${younger.name}`,
@@ -138,30 +142,30 @@ async function transferObstacles(older: Side, younger: Side, key: RootKey | unde
   return [...new Set((await Promise.all(found)).flat())];
 }
 
-function licenseObstacles(older: Side, younger: Side, newHosts: number, newServices: number): string[] {
+function licenseRefusals(older: Side, younger: Side, newHosts: number, newServices: number): string[] {
   const { license_id, max_nodes, max_services, state } = older.status.license;
   if (!isTransfer(older, younger) && older.license.hash !== younger.license.hash)
     return [
       `they have different licenses, ${younger.status.license.license_id} and ${license_id}: install one that replaces both in each cluster, with arctic license update`,
     ];
-  const obstacles: string[] = [];
+  const refusals: string[] = [];
   const hosts = older.peers.length + newHosts;
   const services = older.services.length + newServices;
   const larger = "install a larger license in each cluster";
   if (state === "read_only" || state === "suspended")
-    obstacles.push("the license has expired: renew it in each cluster");
+    refusals.push("the license has expired: renew it in each cluster");
   if (hosts > max_nodes)
-    obstacles.push(`together they have ${hosts} hosts, and the license allows ${max_nodes}: ${larger}`);
+    refusals.push(`together they have ${hosts} hosts, and the license allows ${max_nodes}: ${larger}`);
   if (services > max_services)
-    obstacles.push(`together they have ${services} services, and the license allows ${max_services}: ${larger}`);
+    refusals.push(`together they have ${services} services, and the license allows ${max_services}: ${larger}`);
   if (younger.facts.has_license_decisions && !isTransfer(older, younger))
-    obstacles.push(
+    refusals.push(
       `${younger.name} was recovered by license, so its decisions would also count in ${older.name}: add its hosts one by one with arctic peers add`,
     );
-  return obstacles;
+  return refusals;
 }
 
-function hostObstacles(older: Side, younger: Side, hosts: readonly Peer[]): string[] {
+function hostRefusals(older: Side, younger: Side, hosts: readonly Peer[]): string[] {
   const taken = new Set(older.peers.map(({ name }) => name.toLowerCase()));
   const ended = new Set(older.endedPeers.map(({ id }) => id));
   const outdated = [older, younger].flatMap(({ access }) => access.peers_without_change_sets ?? []);
@@ -182,7 +186,7 @@ function hostObstacles(older: Side, younger: Side, hosts: readonly Peer[]): stri
 }
 
 /** An approval that is missing must neither be granted nor become unnecessary through the merge. */
-function approvalObstacles(older: Side, younger: Side, services: readonly Service[]): string[] {
+function approvalRefusals(older: Side, younger: Side, services: readonly Service[]): string[] {
   if (!younger.access.requires_approval) return [];
   if (!older.access.requires_approval)
     return [`only ${younger.name} requires approvals of services: run arctic services approve --all in ${older.name}`];

@@ -2,7 +2,7 @@ import { ApiError, type Client, ConnectionError, type Device } from "@arctic/cli
 import { failureFromClient } from "../session/client-failure.ts";
 import { beginBatch, closeClients } from "../session/clients.ts";
 import { watchFiles } from "../session/file-watch.ts";
-import { openSession, type Session, type SessionKind } from "../session/session.ts";
+import { type ClusterSession, openSession, type SessionKind } from "../session/session.ts";
 import { BaseCommand, type GlobalFlags } from "./base-command.ts";
 
 /** The base of commands that call an agent. It translates the errors of API clients, and closes the clients at the end. */
@@ -17,7 +17,7 @@ export abstract class ClusterCommand extends BaseCommand {
   }
 
   /** Opens the client that flags, environment and configuration describe. See `openSession`. */
-  protected connect(flags: GlobalFlags, kind: SessionKind = "authenticated"): Promise<Session> {
+  protected connect(flags: GlobalFlags, kind: SessionKind = "authenticated"): Promise<ClusterSession> {
     return openSession(flags, kind);
   }
 

@@ -1,11 +1,11 @@
 import type { Client, Peer } from "@arctic/client";
 import { EXIT, Failure } from "../host/failure.ts";
 import { openClient, pinned } from "./clients.ts";
-import { acceptTimeoutMsOf, type Session, type SessionFlags, timeoutMsOf } from "./session.ts";
+import { acceptTimeoutMsOf, type ClusterSession, type SessionFlags, timeoutMsOf } from "./session.ts";
 import { knownPeerFrom } from "./update-config.ts";
 
 /** Opens a client that accepts only the gateway's certificate, so that no failover and no load balancer reaches another peer. */
-export async function directClient(session: Session, flags: SessionFlags, gateway: Peer): Promise<Client> {
+export async function directClient(session: ClusterSession, flags: SessionFlags, gateway: Peer): Promise<Client> {
   const { client, auth, config, cluster } = session;
   // A token is valid only at the agent that the command calls, and plain HTTP reaches only loopback.
   const isPlain = client.currentEndpoint().startsWith("http://");

@@ -41,11 +41,11 @@ export async function watchFiles(
   };
 }
 
-/** Returns one line for each new finding, with the affected devices. */
+/** Returns one line for each new fault of a file, with the affected devices. */
 export function fileChanges(before: readonly Device[], after: readonly Device[]): string[] {
   const earlierByName = new Map(before.map((device) => [device.name, device.file_status]));
   const watched = after.filter(({ name }) => earlierByName.has(name));
-  const newFindings = (kind: "reasons" | "warnings") => {
+  const newFaults = (kind: "reasons" | "warnings") => {
     const found = watched.flatMap(({ name, file_status }) => {
       const known = earlierByName.get(name)?.[kind].map(({ message }) => message) ?? [];
       return (file_status?.[kind] ?? [])
@@ -59,7 +59,7 @@ export function fileChanges(before: readonly Device[], after: readonly Device[])
     return file_status?.state === "unrecorded" && earlier !== undefined && earlier.revision !== file_status.revision;
   });
   const outdated = [
-    ...newFindings("reasons").map(([message, devices]) =>
+    ...newFaults("reasons").map(([message, devices]) =>
       outdatedFileText(
         devices.map(({ name }) => name),
         message,
@@ -70,7 +70,7 @@ export function fileChanges(before: readonly Device[], after: readonly Device[])
       : [`Warning: possibly outdated file for ${namesText(unrecorded)}: Arctic has no record of its content.`]),
   ];
   return [
-    ...newFindings("warnings").map(([message, devices]) => `Warning: for ${namesText(devices)}, ${message}`),
+    ...newFaults("warnings").map(([message, devices]) => `Warning: for ${namesText(devices)}, ${message}`),
     ...outdated,
     ...(outdated.length === 0 ? [] : newFileAdvice(watched)),
   ];

@@ -4,7 +4,7 @@ import type { Peer, Service } from "@arctic/client";
 import { DEFAULT_CACHE_TTL_SECONDS } from "../config/config.ts";
 import { environmentOf } from "../host/environment.ts";
 import { isEnded } from "./pick.ts";
-import type { Session } from "./session.ts";
+import type { ClusterSession } from "./session.ts";
 
 export interface Named {
   readonly id: string;
@@ -86,7 +86,7 @@ interface Seen {
  * Updates the names that completion offers, if they have changed or are older than `cache_ttl`. Errors are ignored,
  * because completion also works with old names.
  */
-export function cacheNames(session: Session, seen: Seen): void {
+export function cacheNames(session: ClusterSession, seen: Seen): void {
   const { cluster, config } = session;
   if (cluster === undefined) return;
   const { cacheDirectory } = environmentOf();

@@ -1,3 +1,5 @@
+/** Chooses the cluster, the credential and the agents with which a command works. */
+
 import { type Client, type ClientAuth, fetchTlsFingerprint, parseEndpoint, type Trust } from "@arctic/client";
 import { isId, type PeerId } from "@arctic/core";
 import { readFingerprint } from "@arctic/core/readers";
@@ -31,7 +33,7 @@ export interface SessionFlags {
 }
 
 /** An open client with its configuration. */
-export interface Session {
+export interface ClusterSession {
   readonly client: Client;
   readonly auth: ClientAuth;
   readonly config: Config;
@@ -50,7 +52,7 @@ export type SessionKind = "authenticated" | "public" | "no_failover" | "public_n
  * Opens a client. Flags override the environment, which overrides the configuration. Without a configured cluster, root
  * reaches this host's own agent.
  */
-export async function openSession(given: SessionFlags, kind: SessionKind): Promise<Session> {
+export async function openSession(given: SessionFlags, kind: SessionKind): Promise<ClusterSession> {
   const configPath = configPathOf(given);
   const config = readConfig(configPath);
   const current = currentCluster(config);
@@ -79,7 +81,7 @@ export async function openSession(given: SessionFlags, kind: SessionKind): Promi
 /** Returns a client for a configured member other than this peer, or `undefined` if none answers. */
 export async function clientWithout(
   peer: PeerId,
-  { cluster, config, auth }: Session,
+  { cluster, config, auth }: ClusterSession,
   flags: SessionFlags,
 ): Promise<Client | undefined> {
   if (cluster === undefined || auth.type !== "credentials") return undefined;

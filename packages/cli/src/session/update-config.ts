@@ -13,13 +13,13 @@ import { readConfig, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, messageOf } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
-import type { Session } from "./session.ts";
+import type { ClusterSession } from "./session.ts";
 
 /**
  * Saves the endpoints and certificates of all peers in the configuration, so that any peer can be called if the default
  * peer is down. Prints a warning if the file cannot be written.
  */
-export function savePeers(session: Session, peers: readonly Peer[]): void {
+export function savePeers(session: ClusterSession, peers: readonly Peer[]): void {
   if (session.cluster === undefined) return;
   const members = peers.flatMap(knownPeerFrom);
   if (isSame(withMembers(session.config, session.cluster, members), session.config)) return;
@@ -72,7 +72,7 @@ export type ClusterEntry = Omit<KnownCluster, keyof KnownClient>;
  * Returns the cluster's configuration entry. If the cluster is not configured, builds the entry from its records. Call
  * this before the credential changes, because the old credential may lose access.
  */
-export async function configEntryOf(session: Session): Promise<ClusterEntry> {
+export async function configEntryOf(session: ClusterSession): Promise<ClusterEntry> {
   if (session.cluster !== undefined) return session.cluster;
   const [{ cluster_id, customer_id, peer_id }, peers] = await Promise.all([
     session.client.getStatus(),
@@ -83,7 +83,7 @@ export async function configEntryOf(session: Session): Promise<ClusterEntry> {
 
 /** Saves a cluster's new credential and makes the cluster current. */
 export function saveClient(
-  { configPath }: Pick<Session, "configPath">,
+  { configPath }: Pick<ClusterSession, "configPath">,
   entry: ClusterEntry,
   client: KnownClient,
 ): void {
@@ -98,7 +98,7 @@ export function saveClient(
 }
 
 /** Replaces the configured cluster. Its id may change. */
-export function replaceCluster(session: Session, change: (cluster: KnownCluster) => KnownCluster): void {
+export function replaceCluster(session: ClusterSession, change: (cluster: KnownCluster) => KnownCluster): void {
   const { cluster, configPath } = session;
   if (cluster === undefined) throw new Error("a session without a cluster has nothing to save");
   saveSecret(change(cluster), () => {

@@ -4,7 +4,7 @@ import { Failure, usageFailure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
 import { askHidden } from "../host/prompt.ts";
 import { directClient } from "../session/direct-client.ts";
-import type { Session, SessionFlags } from "../session/session.ts";
+import type { ClusterSession, SessionFlags } from "../session/session.ts";
 
 type ClientSecret = Parameters<Client["putSignInSecret"]>[0];
 
@@ -25,7 +25,7 @@ export async function readSecret(path: string | undefined): Promise<string> {
 
 /** Sends the secret to the gateway's own endpoint. Returns the reason if the gateway cannot be reached that way. */
 export async function handOverSecret(
-  session: Session,
+  session: ClusterSession,
   flags: SessionFlags,
   gateway: Peer,
   secret: ClientSecret,

@@ -4,11 +4,11 @@ import type { Client } from "@arctic/client";
 import { observedState, readPolicy } from "../access/observe.ts";
 import { clusterAt } from "../config/config.ts";
 import { credentialsOf, openClient, pinned } from "../session/clients.ts";
-import { type Session, type SessionFlags, timeoutMsOf } from "../session/session.ts";
+import { type ClusterSession, type SessionFlags, timeoutMsOf } from "../session/session.ts";
 
 /** Returns true if the host at the address now accepts the answering peer. Any doubt leaves the host as it is. */
 export async function openEmptyHost(
-  { client, config }: Session,
+  { client, config }: ClusterSession,
   flags: SessionFlags,
   address: string,
 ): Promise<boolean> {

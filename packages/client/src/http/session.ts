@@ -1,3 +1,5 @@
+/** Signs and sends the client's requests, and fails over between agents. */
+
 import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } from "@arctic/core";
 import type { TokenStore } from "../compat/deprecated.ts";
 import type { ClusterIdentity } from "../schema/cluster.ts";
@@ -77,7 +79,7 @@ function signerOf({ clientId, clientSecret }: Extract<ClientAuth, { type: "crede
 }
 
 /** Sends signed requests to the first endpoint that answers. */
-export class Session {
+export class HttpSession {
   readonly #options: ClientOptions;
   readonly #timeoutMs: number;
   #connections: ConnectionPool[];

@@ -73,7 +73,7 @@ export const policyChangeSchema = z.discriminatedUnion("type", [
 export type PolicyChange = z.infer<typeof policyChangeSchema>;
 
 /** Ends a list after its first invalid change, because describing every mistake in a large body would take minutes. */
-function untilFirstMistake(given: unknown, context: z.RefinementCtx): unknown {
+function untilFirstRefusal(given: unknown, context: z.RefinementCtx): unknown {
   if (!Array.isArray(given)) return given;
   const refuse = (message: string, path: number[]) => {
     context.addIssue({ code: "custom", message, path, continue: false });
@@ -88,7 +88,7 @@ function untilFirstMistake(given: unknown, context: z.RefinementCtx): unknown {
 }
 
 /** The order of the changes does not matter. */
-export const policyChangesSchema = z.preprocess(untilFirstMistake, z.array(policyChangeSchema).max(MAX_CHANGES));
+export const policyChangesSchema = z.preprocess(untilFirstRefusal, z.array(policyChangeSchema).max(MAX_CHANGES));
 
 const undoneChangeSchema = z.object({
   type: z.string(),

@@ -11,7 +11,7 @@ import {
 import { formatAddress, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
 import { withoutClusterDomain } from "@arctic/core/internal";
-import { Problem } from "../changes/refusal.ts";
+import { Refusal } from "../base/refusal.ts";
 import { knownDevicesOf } from "../devices/enrolled.ts";
 import { gatewaysIn } from "../host-plan/plan-from-registry.ts";
 import { type NameRecord, nameRecordsOf, needsResolvers } from "../host-plan/plan-resolver.ts";
@@ -31,7 +31,7 @@ export interface NamedEnds {
 
 /**
  * Looks up a server or a device, with or without the cluster's domain. A gateway needs the domain, because its network
- * often has the same name. Throws Problem for a server that has no usable address.
+ * often has the same name. Throws Refusal for a server that has no usable address.
  */
 export function namedEndsOf(peer: RecordView, text: string): NamedEnds | undefined {
   const { access, clusterDomain } = peer.policy;
@@ -42,11 +42,11 @@ export function namedEndsOf(peer: RecordView, text: string): NamedEnds | undefin
   const server = aliased ?? access.servers.find((one) => one.name === label);
   if (server !== undefined) {
     const ends = located(access, server.addresses).map(({ address }) => endAt(peer, formatAddress(address)));
-    const flaw = access.flawOfServer(server);
-    if (ends.length > 0 || flaw === undefined) return { name, type: "server", ends };
-    throw new Problem(
+    const facts = access.flawOfServer(server);
+    if (ends.length > 0 || facts === undefined) return { name, type: "server", ends };
+    throw new Refusal(
       "INVALID_REQUEST",
-      `the server ${label} has no effect: ${faultText(fault("server_unusable", flaw))}`,
+      `the server ${label} has no effect: ${faultText(fault("server_unusable", facts))}`,
     );
   }
   const device = devices.find((one) => one.name === label);
@@ -63,10 +63,10 @@ export function namedEndsOf(peer: RecordView, text: string): NamedEnds | undefin
   );
 }
 
-/** Resolves an IP address or a name. Throws Problem if the cluster does not have that name. */
+/** Resolves an IP address or a name. Throws Refusal if the cluster does not have that name. */
 export function endsOf(peer: RecordView, text: string): readonly ConnectionEnd[] {
   const ends = parseAddress(text) === undefined ? namedEndsOf(peer, text)?.ends : [endAt(peer, text)];
-  if (ends === undefined) throw new Problem("INVALID_REQUEST", unknownNameText(peer, text));
+  if (ends === undefined) throw new Refusal("INVALID_REQUEST", unknownNameText(peer, text));
   return ends;
 }
 
@@ -80,7 +80,7 @@ const MAX_SAMPLES = 64;
 
 /**
  * Like {@link endsOf}, but also takes a network or a group. Returns one end for each class of its hosts that the rules for
- * this port treat alike. Throws Problem if there are too many classes.
+ * this port treat alike. Throws Refusal if there are too many classes.
  */
 export function sampleEndsOf(peer: RecordView, text: string, side: "from" | "to", port: string): readonly SampleEnd[] {
   const { access } = peer.policy;
@@ -99,9 +99,9 @@ export function sampleEndsOf(peer: RecordView, text: string, side: "from" | "to"
     hostClassesOf(site, access, sides, routes).map((one) => ({ ...one, network: site.name })),
   );
   if (classes.length <= MAX_SAMPLES) return classes.map((one) => ({ ...one, ...endAt(peer, one.address) }));
-  throw new Problem(
+  throw new Refusal(
     "INVALID_REQUEST",
-    `${text} has too many parts to check at once: give an address, or see arctic access matrix`,
+    `${text} covers too many address ranges to check at once: give an address, or see arctic access matrix`,
   );
 }
 
@@ -115,8 +115,8 @@ function unknownNameText({ policy: { clusterDomain } }: RecordView, text: string
 
 export const isSameFamily = (a: string, b: string): boolean => a.includes(":") === b.includes(":");
 
-export function familiesDiffer(source: string, destination: string): Problem {
-  return new Problem("INVALID_REQUEST", `${source} and ${destination} are in different address families`);
+export function familiesDiffer(source: string, destination: string): Refusal {
+  return new Refusal("INVALID_REQUEST", `${source} and ${destination} are in different address families`);
 }
 
 /**

@@ -3,7 +3,7 @@
 import type { AccessVerdict, DeviceEnds } from "@arctic/client/schema";
 import { parseAddress } from "@arctic/core";
 import { Access, type Followed, followConnection, hasPorts, parsePorts, type Traffic } from "@arctic/core/access";
-import { Problem } from "../changes/refusal.ts";
+import { Refusal } from "../base/refusal.ts";
 import type { RecordView } from "../records/view.ts";
 import { isAbsent, isLapsed, isLockedOut } from "./device-ends.ts";
 import { familiesDiffer, isSameFamily, resolverVerdict, type SampleEnd, sampleEndsOf } from "./named-ends.ts";
@@ -16,7 +16,7 @@ export interface AccessQuery {
   readonly port: string;
 }
 
-/** Follows the connection between each pair of the ends' addresses. Throws Problem. */
+/** Follows the connection between each pair of the ends' addresses. Throws Refusal. */
 export function followPairs(
   peer: RecordView,
   query: AccessQuery,
@@ -39,7 +39,7 @@ export interface CheckedPair {
   readonly verdict: AccessVerdict;
 }
 
-/** Returns each pair of the ends' addresses that has one family. Throws Problem if there is none. */
+/** Returns each pair of the ends' addresses that has one family. Throws Refusal if there is none. */
 function pairsOf(peer: RecordView, query: AccessQuery): Record<"source" | "destination", SampleEnd>[] {
   const sources = sampleEndsOf(peer, query.source, "from", query.port);
   const destinations = sampleEndsOf(peer, query.destination, "to", query.port);
@@ -153,6 +153,6 @@ function trafficFrom(query: AccessQuery): Traffic {
     throw familiesDiffer(query.source, query.destination);
   const range = parsePorts(query.port);
   if (range === undefined || (hasPorts(range.protocol) && range.first !== range.last))
-    throw new Problem("INVALID_REQUEST", `${query.port} is more than one port: specify one, such as tcp/443`);
+    throw new Refusal("INVALID_REQUEST", `${query.port} is more than one port: specify one, such as tcp/443`);
   return { source, destination, protocol: range.protocol, port: range.first };
 }

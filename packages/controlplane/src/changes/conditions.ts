@@ -1,7 +1,7 @@
 /** Conditional writes (RFC 9110 section 13): a change is made only if the resource is still as its caller read it. */
 
-import { shortHashOf } from "../records/sha256.ts";
-import { Problem } from "./refusal.ts";
+import { Refusal } from "../base/refusal.ts";
+import { shortHashOf } from "../base/sha256.ts";
 
 /** The headers `If-Match` and `If-None-Match`, as they were sent. */
 export interface Conditions {
@@ -18,7 +18,7 @@ export function etagOf(canonicalBody: string): string {
 }
 
 /**
- * Throws Problem if a condition does not hold.
+ * Throws Refusal if a condition does not hold.
  * @param etag `undefined` if the resource does not exist
  * @param what names the resource, such as "the service web"
  */
@@ -28,7 +28,7 @@ export function checkConditions({ if_match, if_none_match }: Conditions, etag: s
     etag !== undefined &&
     header.split(",").some((tag) => ["*", etag.slice(1, -1)].includes(tag.trim().replace(/^W\/|"/g, "")));
   if (if_match !== undefined && !matches(if_match))
-    throw new Problem("PRECONDITION_FAILED", `${what} has changed since it was read, so this change was not made`);
+    throw new Refusal("PRECONDITION_FAILED", `${what} has changed since it was read, so this change was not made`);
   if (if_none_match !== undefined && matches(if_none_match))
-    throw new Problem("PRECONDITION_FAILED", `${what} exists already, so this change was not made`);
+    throw new Refusal("PRECONDITION_FAILED", `${what} exists already, so this change was not made`);
 }

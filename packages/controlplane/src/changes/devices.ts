@@ -12,6 +12,7 @@ import {
 } from "@arctic/core/access";
 import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { Refusal } from "../base/refusal.ts";
 import { reservedAddresses } from "../checks/address-reuse.ts";
 import { type Draft, deviceRangeOf, type Edit, written } from "../checks/draft.ts";
 import { enrolledDeviceNamed, knownDevicesOf } from "../devices/enrolled.ts";
@@ -20,14 +21,13 @@ import { deviceServiceOf } from "../records/device-service.ts";
 import type { RecordView } from "../records/view.ts";
 import { membersOf } from "./empty-draft.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
-import { checkAddresses, type Planned, type Scene } from "./planned.ts";
-import { Problem } from "./refusal.ts";
+import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
 import { needsWrite } from "./statements.ts";
 import { suspensionAfter } from "./suspensions.ts";
 
 /** @param draft the set's other edits */
 export function planDevices(
-  scene: Scene,
+  scene: ChangeScene,
   changes: readonly Requested<"device">[],
   draft: Draft,
   suspensions: readonly Requested<"suspension">[],
@@ -57,7 +57,7 @@ export function planDevices(
     const after = { ...value, name };
     const isNewGateway = input.peer_id !== before?.peer_id && !joining.has(input.peer_id);
     const gateway = isNewGateway ? gatewayFault(peer, input.peer_id) : undefined;
-    if (gateway !== undefined) throw new Problem("CONFLICT", faultText(gateway));
+    if (gateway !== undefined) throw new Refusal("CONFLICT", faultText(gateway));
     for (const { cidr } of networksOfDevice(after)) checkAddresses(cidr);
     const renames = before?.name === name ? undefined : before;
     const suspension = suspensionAfter(scene, before, after, suspendsByName.get(name));
@@ -74,19 +74,19 @@ export function planDevices(
   });
 }
 
-/** Throws Problem for the name of an enrolled device, which no operator has signed. */
+/** Throws Refusal for the name of an enrolled device, which no operator has signed. */
 export function refuseIfEnrolled(peer: RecordView, name: string): void {
   const { person } = enrolledDeviceNamed(peer, name) ?? {};
   if (person === undefined) return;
-  throw new Problem(
+  throw new Refusal(
     "CONFLICT",
     `${person.name} has enrolled the device ${name}, so an operator cannot change it. Its groups come from the provider, and its file from the sign-in page. To lock it out: arctic devices delete ${name}`,
   );
 }
 
-/** Throws Problem if a device has one of the keys, before or after the set. */
+/** Throws Refusal if a device has one of the keys, before or after the set. */
 export function planRevokedKeys(
-  { policy }: Scene,
+  { policy }: ChangeScene,
   changes: readonly Requested<"revoked_key">[],
   devices: readonly Edit<Device>[],
 ): Planned[] {
@@ -96,7 +96,7 @@ export function planRevokedKeys(
     const { public_key } = change.value;
     const name = nameByKey.get(public_key);
     if (name !== undefined)
-      throw new Problem("CONFLICT", `the device ${name} has the revoked key of ${change.name}: delete ${name} first`);
+      throw new Refusal("CONFLICT", `the device ${name} has the revoked key of ${change.name}: delete ${name} first`);
     return { change, facts: policy.revokedKeys.has(public_key) ? undefined : {} };
   });
 }
@@ -109,7 +109,7 @@ export function issuedFileOf(policy: Policy, device: Device): NonNullable<Planne
   return { public_key, address, gateway_key, endpoint, ...lists, mtu };
 }
 
-/** Returns the revocation of the change's key, if there is one. Throws Problem unless the change reinstates that key. */
+/** Returns the revocation of the change's key, if there is one. Throws Refusal unless the change reinstates that key. */
 export function revocationToLift(
   peer: RecordView,
   { name, value, reinstate }: Extract<PolicyChange, { type: "device" }>,
@@ -120,7 +120,7 @@ export function revocationToLift(
   const revoked = { ...found, revoked_by_name: clientNames(node).get(found.revoked_by) };
   if (reinstate === true) return revoked;
   const verb = policy.devices.some((device) => device.name === name) ? "update" : "add";
-  throw new Problem(
+  throw new Refusal(
     "KEY_REVOKED",
     `this key of the device ${revoked.device} was revoked at ${revoked.revoked_at} by ${revoked.revoked_by_name ?? revoked.revoked_by}: ` +
       `use a new key, or reinstate it with arctic devices ${verb} ${name} --public-key`,
@@ -136,9 +136,9 @@ export function gatewayFault(peer: RecordView, id: PeerId): Fault | undefined {
   return fault("device_without_gateway", { cause: "serves_no_devices", gateway: body.name });
 }
 
-/** Returns a function that chooses the address of a new device. It throws Problem if the range is full. */
+/** Returns a function that chooses the address of a new device. It throws Refusal if the range is full. */
 function addressAllocator(
-  { peer, signedDevices }: Scene,
+  { peer, signedDevices }: ChangeScene,
   changes: readonly Requested<"device">[],
   draft: Draft,
 ): (name: string, input: DeviceInput) => string {
@@ -176,7 +176,7 @@ function addressAllocator(
         text === undefined
           ? "networks overlap all usual ranges for devices"
           : `the range ${text} has no free address (addresses that rules refer to are reserved)`;
-      throw new Problem("CONFLICT", `${why}: set another one with arctic devices range CIDR`);
+      throw new Refusal("CONFLICT", `${why}: set another one with arctic devices range CIDR`);
     }
     taken.add(address);
     takenOrRecent.add(address);

@@ -4,18 +4,18 @@ import { valueOfFailover } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import { type Device, type Failover, failoverOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
+import { Refusal } from "../base/refusal.ts";
 import { untouched } from "../checks/draft.ts";
 import { announcedKeysOf } from "../records/device-service.ts";
 import { cannotShare, isMember, servesWith } from "../records/failover-state.ts";
 import type { RecordView } from "../records/view.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
-import type { Planned, Scene } from "./planned.ts";
-import { Problem } from "./refusal.ts";
+import type { ChangeScene, Planned } from "./planned.ts";
 import { needsWrite } from "./statements.ts";
 
 /** @param devices the present devices that keep their gateways, and so need their files to go on working */
 export function planFailovers(
-  scene: Scene,
+  scene: ChangeScene,
   changes: readonly Requested<"failover">[],
   devices: readonly Device[],
 ): Planned[] {
@@ -43,21 +43,21 @@ export function planFailovers(
   });
 }
 
-/** Returns the gateway's own key, which is unknown until it joins. Throws Problem if a member has not announced a key. */
-function ownKeyOf({ peer, joining }: Scene, id: PeerId): string {
+/** Returns the gateway's own key, which is unknown until it joins. Throws Refusal if a member has not announced a key. */
+function ownKeyOf({ peer, joining }: ChangeScene, id: PeerId): string {
   const keys = announcedKeysOf(peer.bodyOf(id));
   if (keys !== undefined || joining.has(id)) return keys?.own_key ?? "";
-  throw new Problem("CONFLICT", `${faultText(cannotShare(peer, id))}. If it has just joined, try again`);
+  throw new Refusal("CONFLICT", `${faultText(cannotShare(peer, id))}. If it has just joined, try again`);
 }
 
 /** A gateway that cannot share a key yet is accepted, because a host that has just joined announces its data plane later. */
-function checkNewGateway({ peer, joining }: Scene, id: PeerId, others: readonly Failover[]): void {
+function checkNewGateway({ peer, joining }: ChangeScene, id: PeerId, others: readonly Failover[]): void {
   if (!joining.has(id) && (!isMember(peer, id) || peer.isFollower(id)))
-    throw new Problem("CONFLICT", `${id} is not a member that runs an agent: see arctic peers list`);
+    throw new Refusal("CONFLICT", `${id} is not a member that runs an agent: see arctic peers list`);
   const other = failoverOf(others, id);
   if (other === undefined) return;
   const gateway = peer.nameOf(id) || id;
-  throw new Problem(
+  throw new Refusal(
     "CONFLICT",
     `${gateway} is in the failover ${other.name}, and a gateway has only one key for devices: arctic devices failover --remove ${gateway}`,
   );
@@ -68,16 +68,16 @@ function checkFilesSurvive(peer: RecordView, id: PeerId, publicKey: string, all:
   if (names.length === 0 || servesWith(peer, id, publicKey)) return;
   const gateway = peer.nameOf(id);
   const devices = names.length === 1 ? `the device ${names[0]}` : `${names[0]} and ${names.length - 1} more devices`;
-  throw new Problem(
+  throw new Refusal(
     "CONFLICT",
     `${gateway} would get a different key, so ${devices} there would need new files: list ${gateway} first to keep its key, or accept this with arctic devices failover --force`,
   );
 }
 
-/** Throws Problem unless a listed gateway has the key. A rollback may name a key that all of them have discarded. */
+/** Throws Refusal unless a listed gateway has the key. A rollback may name a key that all of them have discarded. */
 function checkKeyIsHeld(peer: RecordView, { public_key, peer_ids }: Omit<Failover, "name">): void {
   const hasKey = (id: PeerId) =>
     servesWith(peer, id, public_key) || announcedKeysOf(peer.bodyOf(id))?.own_key === public_key;
   if (!peer_ids.some(hasKey))
-    throw new Problem("CONFLICT", `none of these gateways has the key ${public_key}: leave public_key out`);
+    throw new Refusal("CONFLICT", `none of these gateways has the key ${public_key}: leave public_key out`);
 }

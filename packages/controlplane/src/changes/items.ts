@@ -3,9 +3,9 @@
 import type { PolicyChange } from "@arctic/client/schema";
 import { canonicalJson } from "@arctic/core";
 import { type Authored, firstNames, type Policy, type Rule, withNames } from "@arctic/core/access";
-import { jsonFromBody } from "../records/json-body.ts";
+import { jsonFromBody } from "../base/json-body.ts";
+import { Refusal } from "../base/refusal.ts";
 import { type Conditions, checkConditions, etagOf } from "./conditions.ts";
-import { Problem } from "./refusal.ts";
 
 type Named = Authored & { readonly name: string; readonly first_name?: string | undefined };
 
@@ -15,20 +15,20 @@ export type Requested<Type extends PolicyChange["type"] = PolicyChange["type"]> 
   { readonly type: Type }
 > & { readonly conditions: Conditions };
 
-/** Returns the item with this name. Throws Problem if there is none. */
+/** Returns the item with this name. Throws Refusal if there is none. */
 export function existing<T extends Named>(what: string, name: string, all: readonly T[]): T {
   const found = all.find((one) => one.name === name);
   if (found !== undefined) return found;
   const names = all.slice(0, 10).map((one) => one.name);
   const others = names.length === 0 ? `the cluster has no ${what}s` : `there are ${names.join(", ")}`;
-  throw new Problem(
+  throw new Refusal(
     "NOT_FOUND",
     `there is no ${what} ${name}; ${others}${all.length > names.length ? " and more" : ""}`,
   );
 }
 
 /**
- * Pairs each change of one type with the item that it targets. Throws Problem if a condition does not hold, if a deleted
+ * Pairs each change of one type with the item that it targets. Throws Refusal if a condition does not hold, if a deleted
  * item does not exist, or if two changes target the same item.
  */
 export function withTargets<
@@ -44,7 +44,7 @@ export function withTargets<
     const takesFreedName = change.if_new === true && freed.has(name) && !freesNetworkName(change);
     const before = takesFreedName ? undefined : byName.get(name);
     const key = `${name} ${takesFreedName}`;
-    if (seen.has(key)) throw new Problem("INVALID_REQUEST", `two changes are about the ${type} ${name}: remove one`);
+    if (seen.has(key)) throw new Refusal("INVALID_REQUEST", `two changes are about the ${type} ${name}: remove one`);
     seen.add(key);
     checkConditions(conditions, before && etagFor(policy, before), `the ${type} ${name}`);
     if (before === undefined && (value === null || "name" in value)) existing(type, name, takesFreedName ? [] : all);

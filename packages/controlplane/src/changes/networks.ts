@@ -17,14 +17,17 @@ import {
   withNames,
 } from "@arctic/core/access";
 import { hostSelectedBy, selectorOfPeer } from "@arctic/core/internal";
+import { Refusal } from "../base/refusal.ts";
 import { type Edit, itemsAfter, untouched } from "../checks/draft.ts";
 import { gatewayReportOf } from "../records/gateway-record.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
-import { checkAddresses, type Planned, type Scene } from "./planned.ts";
-import { Problem } from "./refusal.ts";
+import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
 import { needsWrite } from "./statements.ts";
 
-export function planNetworks(scene: Scene, changes: readonly Requested<"network">[]): (Planned & Edit<Network>)[] {
+export function planNetworks(
+  scene: ChangeScene,
+  changes: readonly Requested<"network">[],
+): (Planned & Edit<Network>)[] {
   const { policy } = scene;
   const targets = withTargets(policy, policy.networks, changes);
   const names = new Set(untouched(policy.networks, targets).map(({ name }) => name));
@@ -36,7 +39,7 @@ export function planNetworks(scene: Scene, changes: readonly Requested<"network"
     const typed = before?.first_name === undefined ? {} : { [before.name]: before.first_name };
     if (change.value === null) return { change, before, facts: { typed } };
     const { name = change.name } = change.value;
-    if (names.has(name)) throw new Problem("ALREADY_EXISTS", `the network ${name} exists already: choose another name`);
+    if (names.has(name)) throw new Refusal("ALREADY_EXISTS", `the network ${name} exists already: choose another name`);
     names.add(name);
     const isFree = (one: string) => !takenFirstNames.has(one) && (one === name || !groups.has(one));
     const first = before === undefined ? firstNamesFor(name).find(isFree) : (before.first_name ?? before.name);
@@ -52,27 +55,31 @@ export function planNetworks(scene: Scene, changes: readonly Requested<"network"
 }
 
 /**
- * Returns the network's names if they need a record, or else `undefined`. Throws Problem if the network cannot have
+ * Returns the network's names if they need a record, or else `undefined`. Throws Refusal if the network cannot have
  * this name.
  */
-function namingFor({ peer, policy }: Scene, name: string, first_name: string | undefined): SigningFacts["naming"] {
+function namingFor(
+  { peer, policy }: ChangeScene,
+  name: string,
+  first_name: string | undefined,
+): SigningFacts["naming"] {
   const former = policy.namesOf(first_name ?? name);
   if (first_name === undefined || (former.length >= MOST.names && !former.includes(name)))
-    throw new Problem("CONFLICT", `the name ${name} or its network was used too often: choose another one`);
+    throw new Refusal("CONFLICT", `the name ${name} or its network was used too often: choose another one`);
   if (first_name === name && (former.at(-1) ?? name) === name) return undefined;
   const outdated = peer.otherAgents().filter(({ peerId }) => !capabilitiesOf(peer.bodyOf(peerId)).knowsRenames);
   if (outdated.length === 0) return { first_name, former: [...former] };
   const names = outdated.map(({ peerId }) => peer.nameOf(peerId) || peerId).join(", ");
-  throw new Problem("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);
+  throw new Refusal("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);
 }
 
-function checkGateways({ peer, invited, joining }: Scene, network: Network, before: Network | undefined): void {
+function checkGateways({ peer, invited, joining }: ChangeScene, network: Network, before: Network | undefined): void {
   for (const text of [network.cidr, network.as]) checkAddresses(text);
   const stranger = network.peer_ids.find(
     (id) => !peer.node.peers.isMember(id) && !joining.has(id) && !before?.peer_ids.includes(id) && !invited().has(id),
   );
   if (stranger !== undefined)
-    throw new Problem("INVALID_REQUEST", `body.peer_ids: ${stranger} is not a member of this cluster; add it first`);
+    throw new Refusal("INVALID_REQUEST", `body.peer_ids: ${stranger} is not a member of this cluster; add it first`);
   const outdated = network.peer_ids.find((id) => {
     const report = gatewayReportOf(peer, id);
     return report === undefined
@@ -80,13 +87,13 @@ function checkGateways({ peer, invited, joining }: Scene, network: Network, befo
       : !report.plan_level;
   });
   if (network.own_address && !before?.own_address && outdated !== undefined)
-    throw new Problem(
+    throw new Refusal(
       "CONFLICT",
       `${peer.nameOf(outdated)} cannot have an address of its own: upgrade Arctic there first`,
     );
   const follower = network.peer_ids.find((id) => peer.isFollower(id));
   if (follower !== undefined)
-    throw new Problem(
+    throw new Refusal(
       "INVALID_REQUEST",
       `body.peer_ids: ${peer.nameOf(follower)} runs no agent, so it cannot be a gateway`,
     );
@@ -94,7 +101,7 @@ function checkGateways({ peer, invited, joining }: Scene, network: Network, befo
 
 /** @param networks the set's edits of networks. The rules use the names that the networks have afterwards. */
 export function planRules(
-  scene: Scene,
+  scene: ChangeScene,
   changes: readonly Requested<"rule">[],
   networks: readonly Edit<Network>[],
   servers: readonly Edit<NamedServer>[],
@@ -116,7 +123,7 @@ export function planRules(
     if (change.value === null) return { change, before, facts: {} };
     const dropped = droppedRestriction("rule", before, change.value);
     if (dropped !== undefined)
-      throw new Problem(
+      throw new Refusal(
         "CONFLICT",
         `the rule ${name} has the field ${dropped}, which this request omits: upgrade the program that sent it, repeat the field, or set it to "never"`,
       );
@@ -137,7 +144,7 @@ export function planRules(
 }
 
 /** Maps each gateway's name among the selectors to the selector with its id, unless an agent would not understand that. */
-function gatewayIdsIn({ peer }: Scene, access: Access, selectors: readonly string[]): [string, string][] {
+function gatewayIdsIn({ peer }: ChangeScene, access: Access, selectors: readonly string[]): [string, string][] {
   const named = selectors.flatMap((selector): [string, string][] => {
     const isGateway = access.select(selector).isGateway && peer.policy.access.select(selector).isGateway;
     const host = isGateway ? hostSelectedBy(selector, access.hosts) : undefined;
@@ -149,13 +156,13 @@ function gatewayIdsIn({ peer }: Scene, access: Access, selectors: readonly strin
 
 /**
  * Unless the request decides, a rule opens gateways from the moment that it gains an address which is a gateway's, or may
- * turn out to be. Other edits keep the field, so a rule from an earlier release opens nothing. Throws Problem.
+ * turn out to be. Other edits keep the field, so a rule from an earlier release opens nothing. Throws Refusal.
  */
-function opensGateways(scene: Scene, access: Access, rule: Rule, before: Rule | undefined): boolean {
+function opensGateways(scene: ChangeScene, access: Access, rule: Rule, before: Rule | undefined): boolean {
   if (rule.opens_gateways !== undefined) return rule.opens_gateways;
   if (before?.opens_gateways) {
     if (!scene.leavesGatewaysClosed(rule.name)) return true;
-    throw new Problem(
+    throw new Refusal(
       "CONFLICT",
       `the rule ${rule.name} opens a gateway, and this request would close it: upgrade the program that sent it`,
     );

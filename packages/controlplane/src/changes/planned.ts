@@ -4,12 +4,12 @@ import type { PolicyChange } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import type { PeerId } from "@arctic/core";
 import type { Device, Policy } from "@arctic/core/access";
-import { forbiddenRangeText } from "../checks/mistakes.ts";
+import { Refusal } from "../base/refusal.ts";
+import { forbiddenRangeText } from "../checks/refusals.ts";
 import type { RecordView } from "../records/view.ts";
-import { Problem } from "./refusal.ts";
 
 /** Everything that a change set is validated against. */
-export interface Scene {
+export interface ChangeScene {
   readonly peer: RecordView;
   readonly policy: Policy;
   /** The hosts that have an open ticket. */
@@ -39,8 +39,8 @@ export interface Planned {
   readonly renames?: string | undefined;
 }
 
-/** Throws Problem if no exit would carry traffic to the CIDR. */
+/** Throws Refusal if no exit would carry traffic to the CIDR. */
 export function checkAddresses(text: string | undefined): void {
   const refusal = forbiddenRangeText(text);
-  if (refusal !== undefined) throw new Problem("INVALID_CIDR", refusal);
+  if (refusal !== undefined) throw new Refusal("INVALID_CIDR", refusal);
 }

@@ -6,13 +6,13 @@ import { canonicalJson, type PeerId } from "@arctic/core";
 import { capabilitiesOf, type Delegation, type Policy } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { DELEGATION } from "@arctic/core/internal";
+import { jsonFromBody } from "../base/json-body.ts";
+import { Refusal } from "../base/refusal.ts";
 import { type Draft, deviceRangeOf, type Edit } from "../checks/draft.ts";
-import { jsonFromBody } from "../records/json-body.ts";
 import { checkConditions, etagOf } from "./conditions.ts";
 import { gatewayFault } from "./devices.ts";
 import type { Requested } from "./items.ts";
-import { checkAddresses, type Planned, type Scene } from "./planned.ts";
-import { Problem } from "./refusal.ts";
+import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
 import { needsWrite } from "./statements.ts";
 
 /** Returns the delegation without its author, as it was signed. */
@@ -28,19 +28,19 @@ export function etagOfDelegation(terms: Delegation): string {
 
 /** @param draft the set's other edits */
 export function planDelegation(
-  scene: Scene,
+  scene: ChangeScene,
   change: Requested<"delegation">,
   draft: Draft,
 ): Planned & Edit<Delegation> {
   const before = termsOf(scene.policy);
   checkConditions(change.conditions, before && etagOfDelegation(before), "the delegation");
   if (change.value === null) {
-    if (before === undefined) throw new Problem("NOT_FOUND", "there is no delegation, so nobody can sign in");
+    if (before === undefined) throw new Refusal("NOT_FOUND", "there is no delegation, so nobody can sign in");
     return { change, before, facts: {} };
   }
   const range = change.value.range ?? before?.range ?? deviceRangeOf(draft);
   if (range === undefined)
-    throw new Problem(
+    throw new Refusal(
       "CONFLICT",
       "networks overlap all usual ranges for devices: set one with arctic devices range CIDR",
     );
@@ -57,33 +57,33 @@ export function planDelegation(
   };
 }
 
-function chosenMaxAge(scene: Scene, before: Delegation | undefined): number | undefined {
+function chosenMaxAge(scene: ChangeScene, before: Delegation | undefined): number | undefined {
   if (!scene.omitsMaxAge()) return (before ?? DELEGATION_DEFAULTS).max_age_seconds;
   if (before?.max_age_seconds === undefined) return undefined;
-  throw new Problem(
+  throw new Refusal(
     "CONFLICT",
     "sign-ins have a maximum age, and this request would remove it: upgrade the program that sent it",
   );
 }
 
-function checkNewGateway({ peer, joining }: Scene, id: PeerId): void {
+function checkNewGateway({ peer, joining }: ChangeScene, id: PeerId): void {
   if (joining.has(id)) return;
   const fault = gatewayFault(peer, id);
-  if (fault !== undefined) throw new Problem("CONFLICT", `people cannot sign in there: ${faultText(fault)}`);
+  if (fault !== undefined) throw new Refusal("CONFLICT", `people cannot sign in there: ${faultText(fault)}`);
   if (!capabilitiesOf(peer.bodyOf(id)).knowsNames)
-    throw new Problem("CONFLICT", `${peer.nameOf(id)} is too old to enrol devices: upgrade Arctic there`);
+    throw new Refusal("CONFLICT", `${peer.nameOf(id)} is too old to enrol devices: upgrade Arctic there`);
 }
 
 /** A person may be blocked before the first sign-in, so the id need not be known. */
-export function planBlocks({ policy }: Scene, changes: readonly Requested<"block">[]): Planned[] {
+export function planBlocks({ policy }: ChangeScene, changes: readonly Requested<"block">[]): Planned[] {
   const byId = new Map(policy.blocks.map((block) => [block.name, block]));
   const seen = new Set<string>();
   return changes.map((change) => {
     const { name, value } = change;
-    if (seen.has(name)) throw new Problem("INVALID_REQUEST", `two changes are about the block of ${name}: remove one`);
+    if (seen.has(name)) throw new Refusal("INVALID_REQUEST", `two changes are about the block of ${name}: remove one`);
     seen.add(name);
     const block = byId.get(name);
-    if (value === null && block === undefined) throw new Problem("NOT_FOUND", `the person ${name} is not blocked`);
+    if (value === null && block === undefined) throw new Refusal("NOT_FOUND", `the person ${name} is not blocked`);
     const before = block && { description: block.description };
     return { change, facts: value === null || needsWrite({ policy }, `block:${name}`, before, value) ? {} : undefined };
   });

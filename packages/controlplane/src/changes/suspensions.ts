@@ -4,18 +4,18 @@ import type { DeviceInput } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import { type Device, isSuspended, SUSPENDED_EXPIRY } from "@arctic/core/access";
 import { fieldsOf, isSuspending, POLICY_FIELDS } from "@arctic/core/internal";
+import { Refusal } from "../base/refusal.ts";
 import { knownDevicesOf } from "../devices/enrolled.ts";
 import { existing, type Requested } from "./items.ts";
-import type { Planned, Scene } from "./planned.ts";
-import { Problem } from "./refusal.ts";
+import type { ChangeScene, Planned } from "./planned.ts";
 
 /**
  * Returns the suspension that a device has after an edit: `null` to end it, and `undefined` to write none.
- * Throws Problem if the edit would end a suspension by accident.
+ * Throws Refusal if the edit would end a suspension by accident.
  * @param suspends whether the change set suspends or resumes the device. `undefined` if it does neither.
  */
 export function suspensionAfter(
-  scene: Scene,
+  scene: ChangeScene,
   before: Device | undefined,
   after: Device,
   suspends: boolean | undefined,
@@ -26,7 +26,7 @@ export function suspensionAfter(
   const staysSuspended = suspends ?? (isSuspended(after) || (wasSuspended && !scene.isResuming));
   const hasRecord = stored !== undefined || isSuspending(policy.recordOf(`suspension:${after.public_key}`));
   if (!staysSuspended && isSuspended(after))
-    throw new Problem(
+    throw new Refusal(
       "CONFLICT",
       `the expiry of ${after.name} is unknown: arctic devices resume ${after.name} --expires TIME`,
     );
@@ -34,7 +34,7 @@ export function suspensionAfter(
   if (scene.signsSuspensions())
     return { expires_at: (isSuspended(after) ? (stored ?? before ?? after) : after).expires_at };
   if (isSuspended(after)) return undefined;
-  throw new Problem(
+  throw new Refusal(
     "CONFLICT",
     `the device ${after.name} is suspended, and this client is too old to change its expiry meanwhile: upgrade the client, or first run arctic devices resume ${after.name}`,
   );
@@ -42,7 +42,7 @@ export function suspensionAfter(
 
 /** @param devices the set's changes of devices. Such a change also carries its device's suspension. */
 export function planSuspensions(
-  scene: Scene,
+  scene: ChangeScene,
   changes: readonly Requested<"suspension">[],
   devices: readonly Requested<"device">[],
 ): Planned[] {
@@ -58,7 +58,7 @@ export function planSuspensions(
   return changes.map((change): Planned => {
     const { name, value } = change;
     if (seen.has(name))
-      throw new Problem("INVALID_REQUEST", `two changes are about the suspension of ${name}: remove one`);
+      throw new Refusal("INVALID_REQUEST", `two changes are about the suspension of ${name}: remove one`);
     seen.add(name);
     if (changed.has(name)) return { change, facts: undefined };
     const device = byName.get(name);
@@ -66,7 +66,7 @@ export function planSuspensions(
       device?.public_key ?? value?.public_key ?? existing("device", name, policy.allDevices).public_key;
     const stored = policy.suspensions.get(public_key);
     if (value === null && stored === undefined && device?.expires_at !== SUSPENDED_EXPIRY)
-      throw new Problem("CONFLICT", `the device ${name} is not suspended`);
+      throw new Refusal("CONFLICT", `the device ${name} is not suspended`);
     if (device === undefined || device.person !== undefined)
       return { change, facts: { public_key: stored?.former_key ?? public_key } };
     const after = { ...device, expires_at: (stored ?? device).expires_at };

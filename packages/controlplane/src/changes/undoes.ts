@@ -13,10 +13,10 @@ import {
 import type { Rule } from "@arctic/core/access";
 import { policySubjectOf, SUSPENDED_EXPIRY, withNames } from "@arctic/core/access";
 import { selectorOfPeer } from "@arctic/core/internal";
+import { memoized } from "../base/memoized.ts";
 import { batchFrom } from "../history/batch.ts";
 import type { Step } from "../plan/planner.ts";
 import { clientNames } from "../records/client-names.ts";
-import { memoized } from "../records/memoized.ts";
 import type { RecordView } from "../records/view.ts";
 import { accessIn } from "../resources/access.ts";
 import { settingsOfDelegation } from "../resources/delegation.ts";

@@ -4,11 +4,11 @@ import { setSizeOf, statementsOf, statementsOfSet } from "@arctic/client/interna
 import type { SigningFacts, Statement } from "@arctic/client/signing";
 import { LIMITS, type SignedRecord } from "@arctic/core";
 import { policyBody, type Subject } from "@arctic/core/access";
+import { jsonBytesOf } from "../base/json-body.ts";
+import { Refusal } from "../base/refusal.ts";
 import { written } from "../checks/draft.ts";
-import { jsonBytesOf } from "../records/json-body.ts";
 import type { RecordView } from "../records/view.ts";
 import type { Planned } from "./planned.ts";
-import { Problem } from "./refusal.ts";
 import { isRecordOf, knowledgeFor } from "./statements.ts";
 import type { ChangePlan } from "./validate.ts";
 
@@ -22,7 +22,7 @@ export interface Unsigned {
 /** An upper bound on the signed fields of a policy record other than its body and its basis. */
 const HEAD_BYTES = 512;
 
-/** Throws Problem if a record would be too large. */
+/** Throws Refusal if a record would be too large. */
 export function unsignedSetOf(peer: RecordView, { planned, draft }: ChangePlan): Unsigned {
   const keptKeys = new Set(written(draft.devices).map(({ public_key }) => public_key));
   const changes = planned.map(({ change }) => change);
@@ -30,7 +30,7 @@ export function unsignedSetOf(peer: RecordView, { planned, draft }: ChangePlan):
   const groups = statementsOfSet(changes, factsByChange);
   for (const { subject, value, notes, basis } of groups.flat())
     if (jsonBytesOf([policyBody(value, notes), basis]) + HEAD_BYTES > LIMITS.recordBytes)
-      throw new Problem("TOO_LARGE", `${subject} does not fit into a record of 8 KiB: shorten its lists, or split it`);
+      throw new Refusal("TOO_LARGE", `${subject} does not fit into a record of 8 KiB: shorten its lists, or split it`);
   return { factsByChange, groups };
 }
 

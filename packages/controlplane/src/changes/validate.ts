@@ -2,9 +2,10 @@
 
 import { valueOfDefaults } from "@arctic/client/schema";
 import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/access";
+import { Refusal } from "../base/refusal.ts";
 import { inheritedRules } from "../checks/address-reuse.ts";
 import { type Draft, type Edit, untouched } from "../checks/draft.ts";
-import { mistakesIn } from "../checks/mistakes.ts";
+import { refusalsIn } from "../checks/refusals.ts";
 import { gatewaysIn } from "../host-plan/plan-from-registry.ts";
 import { checkConditions } from "./conditions.ts";
 import { planDevices, planRevokedKeys } from "./devices.ts";
@@ -13,8 +14,7 @@ import { planFailovers } from "./failovers.ts";
 import { etagOfDefaults, type Requested } from "./items.ts";
 import { planClusterDomain, planDomains, planServers } from "./names.ts";
 import { planNetworks, planRules } from "./networks.ts";
-import { checkAddresses, type Planned, type Scene } from "./planned.ts";
-import { Problem } from "./refusal.ts";
+import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
 import { planBlocks, planDelegation } from "./sign-in.ts";
 import { needsWrite } from "./statements.ts";
 import { planSuspensions } from "./suspensions.ts";
@@ -25,8 +25,8 @@ export interface ChangePlan {
   readonly draft: Draft;
 }
 
-/** Throws Problem for the first change that cannot be stored. */
-export function validateChanges(scene: Scene, changes: readonly Requested[]): ChangePlan {
+/** Throws Refusal for the first change that cannot be stored. */
+export function validateChanges(scene: ChangeScene, changes: readonly Requested[]): ChangePlan {
   const { peer, policy } = scene;
   const ofType = <Type extends Requested["type"]>(type: Type) =>
     changes.filter((change): change is Requested & Requested<Type> => change.type === type);
@@ -50,8 +50,8 @@ export function validateChanges(scene: Scene, changes: readonly Requested[]): Ch
   const emptyGroups = [...policy.groupsInRules, ...ofType("rule").flatMap(({ empty_groups = [] }) => empty_groups)];
   const draft = { ...withoutDevices, devices, delegation, emptyGroups, gateways: gatewaysIn(peer.planSource()) };
   const versions = hasDevices ? deviceVersionsIn(peer.node.registry.live("policy")) : [];
-  for (const mistakes of [mistakesIn(draft), inheritedRules(draft, versions)])
-    for (const { code, message } of mistakes) throw new Problem(code, message);
+  for (const refusals of [refusalsIn(draft), inheritedRules(draft, versions)])
+    for (const { code, message } of refusals) throw new Refusal(code, message);
   const names = [servers, domains, clusterDomain ?? []].flat();
   const all: Planned[] = [
     networks,
@@ -71,7 +71,7 @@ export function validateChanges(scene: Scene, changes: readonly Requested[]): Ch
 
 function onlyOne<T extends Requested>(changes: readonly T[]): readonly T[] {
   if (changes.length <= 1) return changes;
-  throw new Problem("INVALID_REQUEST", `two changes have the type ${changes[0]?.type}: remove one`);
+  throw new Refusal("INVALID_REQUEST", `two changes have the type ${changes[0]?.type}: remove one`);
 }
 
 function planRange({ deviceRange: before }: Policy, change: Requested<"device_range">): Planned & Edit<string> {

@@ -2,7 +2,7 @@
 
 import { contains, type Device, networksOfDevice } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
-import { type Draft, type Edit, itemsAfter, type Mistake, untouched, written } from "./draft.ts";
+import { type Draft, type Edit, type EditRefusal, itemsAfter, untouched, written } from "./draft.ts";
 
 /** The single addresses that networks, rules, servers and domains name. */
 export function reservedAddresses({ present, networks, rules, servers, domains }: Draft): string[] {
@@ -19,7 +19,7 @@ export function reservedAddresses({ present, networks, rules, servers, domains }
  * Yields the devices that get an address which a rule, a server or a domain already names. A device may return to its own earlier address.
  * @param versions the earlier versions of all devices
  */
-export function* inheritedRules(draft: Draft, versions: readonly Device[]): Generator<Mistake> {
+export function* inheritedRules(draft: Draft, versions: readonly Device[]): Generator<EditRefusal> {
   const { present } = draft;
   if (draft.devices.length === 0) return;
   const references = [

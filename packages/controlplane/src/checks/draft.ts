@@ -23,7 +23,7 @@ export interface Edit<T> {
 }
 
 /** The reason why one edit cannot be stored. */
-export interface Mistake {
+export interface EditRefusal {
   readonly edit: Edit<unknown>;
   readonly code: "CONFLICT" | "INVALID_CIDR" | "INVALID_REQUEST";
   readonly message: string;

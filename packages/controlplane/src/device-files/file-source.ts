@@ -3,11 +3,11 @@
 import type { PeerId } from "@arctic/core";
 import type { AnyDevice, Delegation, Device, DeviceSettings, Failover, ForwardedDomain } from "@arctic/core/access";
 import { type Access, capabilitiesOf, failoverOf } from "@arctic/core/access";
+import { memoized } from "../base/memoized.ts";
 import { hasNames, hasResolverInFile } from "../host-plan/plan-resolver.ts";
 import { announcedKeysOf, deviceServiceOf } from "../records/device-service.ts";
 import { gatewayReportOf } from "../records/gateway-record.ts";
 import { parseHostPort } from "../records/host-port.ts";
-import { memoized } from "../records/memoized.ts";
 import type { RecordView } from "../records/view.ts";
 import { type DeviceGateway, type FileSource, hostOf, isPrivateHost } from "./fresh-file.ts";
 

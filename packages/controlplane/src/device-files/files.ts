@@ -4,7 +4,7 @@ import type { PeerId } from "@arctic/core";
 import { type Device, deviceIpv6Address, endOfDevice, type Traffic } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
 import { checkTraffic } from "../access-check/topology.ts";
-import { memoized } from "../records/memoized.ts";
+import { memoized } from "../base/memoized.ts";
 import type { RecordView } from "../records/view.ts";
 import { fileSourceOf } from "./file-source.ts";
 import { type FileSource, type FreshFile, freshFilesOf } from "./fresh-file.ts";

@@ -11,8 +11,8 @@ import {
   type Selection,
 } from "@arctic/core/access";
 import type { Cidr } from "@arctic/core/cidr";
+import { memoized } from "../base/memoized.ts";
 import { hostPortText, parseHostPort } from "../records/host-port.ts";
-import { memoized } from "../records/memoized.ts";
 import { cidrsFrom, isPublic, outermost, subtract, summaryOf } from "./routes.ts";
 
 /** A gateway that serves devices. */

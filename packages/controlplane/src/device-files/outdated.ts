@@ -6,8 +6,8 @@
 import type { FileFinding, OUTDATED_CODES } from "@arctic/client/schema";
 import type { IssuedFile } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
+import { shortHashOf } from "../base/sha256.ts";
 import { hostPortText } from "../records/host-port.ts";
-import { shortHashOf } from "../records/sha256.ts";
 import { type FreshFile, hostOf, isPrivateHost } from "./fresh-file.ts";
 import { cidrsFrom, cidrsText, intersect, publicPartOf, subtract, yieldsTo } from "./routes.ts";
 

@@ -117,7 +117,7 @@ function routeWarnings({
       warning(
         "endpoint_in_network",
         { endpoint, networks: hidden },
-        `the endpoint ${endpoint} is in or next to ${hidden}, so no wider route is possible. A device in that network loses its neighbours while the tunnel is on.`,
+        `the endpoint ${endpoint} is in or next to ${hidden}, so no wider route is possible. A device in that network cannot reach local hosts while the tunnel is up.`,
       ),
     );
   // A full tunnel also captures the cluster's public networks, which is intended.

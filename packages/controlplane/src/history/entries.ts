@@ -16,16 +16,16 @@ import {
 } from "@arctic/core";
 import { type Policy, policySubjectOf } from "@arctic/core/access";
 import { isEnrolledName } from "@arctic/core/internal";
+import { shortHashOf } from "../base/sha256.ts";
 import { isApproved } from "../host-plan/plan-from-registry.ts";
 import { bodyOf, liveServices } from "../records/live-services.ts";
-import { shortHashOf } from "../records/sha256.ts";
 import { operatorOf } from "../records/shared-ticket.ts";
 import type { RecordView } from "../records/view.ts";
 import { batchFrom } from "./batch.ts";
 import { causeOf } from "./causes.ts";
 import { asSignInChange } from "./people.ts";
 import { type Described, sentenceOf } from "./sentences.ts";
-import type { Subject } from "./subjects.ts";
+import type { HistorySubject } from "./subjects.ts";
 
 /** Smaller clock differences are measurement noise. */
 const SKEW_NOTABLE_MS = 1_000;
@@ -37,7 +37,7 @@ export function historyKeyOf({
   type,
   id,
   record,
-}: Pick<Subject, "type" | "id"> & { record: SignedRecord | undefined }): string {
+}: Pick<HistorySubject, "type" | "id"> & { record: SignedRecord | undefined }): string {
   return `${type} ${id} ${type === "service" ? record?.owner : ""}`;
 }
 
@@ -61,7 +61,7 @@ export interface HistoryScene {
  * Returns the change of one subject, or `undefined` if no operator caused the difference: a peer has a new address, or
  * this peer learns of something that existed before it joined.
  */
-export function changeOf(key: string, subject: Subject | undefined, scene: HistoryScene): Change | undefined {
+export function changeOf(key: string, subject: HistorySubject | undefined, scene: HistoryScene): Change | undefined {
   const [type = "", id = "", owner = ""] = key.split(" ");
   const before = settingsFrom(scene.before.get(key));
   const after = settingsFrom(subject?.settings);

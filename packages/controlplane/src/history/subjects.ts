@@ -14,7 +14,7 @@ import { settingsOf, subjectsIn } from "../resources/state.ts";
 import { RESOURCE_TYPES } from "../resources/table.ts";
 import { signInSubjects } from "./people.ts";
 
-export interface Subject {
+export interface HistorySubject {
   readonly type: string;
   readonly id: string;
   /** JSON text. */
@@ -36,7 +36,7 @@ export const SCOPE_BY_TYPE: Readonly<Record<string, Scope>> = {
   client: "credentials.read",
 };
 
-export function subjectsOf(peer: RecordView): Subject[] {
+export function subjectsOf(peer: RecordView): HistorySubject[] {
   const { registry, peers, cluster } = peer.node;
   const members = registry.live("peer").filter(({ owner }) => owner === peer.identity.peerId || peers.isMember(owner));
   const { license_id, expires_at, max_nodes, max_services } = cluster.license;
@@ -53,16 +53,16 @@ export function subjectsOf(peer: RecordView): Subject[] {
 }
 
 /** Like {@link subjectsOf}, but returns only the subjects affected by these service records. */
-export function serviceSubjectsOf(peer: RecordView, services: readonly SignedRecord[]): Subject[] {
+export function serviceSubjectsOf(peer: RecordView, services: readonly SignedRecord[]): HistorySubject[] {
   return services
     .flatMap(({ owner, id }) => liveService(peer, owner, id) ?? [])
     .map((record) => subjectOf("service", record, serviceSettings));
 }
 
 /** Caches subjects by record: most changes compare all subjects, and most records are unchanged. */
-const subjectByRecord = new WeakMap<LiveRecord, Subject>();
+const subjectByRecord = new WeakMap<LiveRecord, HistorySubject>();
 
-function subjectOf(type: string, record: LiveRecord, read: (record: LiveRecord) => Settings): Subject {
+function subjectOf(type: string, record: LiveRecord, read: (record: LiveRecord) => Settings): HistorySubject {
   const known = subjectByRecord.get(record);
   if (known !== undefined) return known;
   const subject = { type, id: record.id, settings: JSON.stringify(read(record)), record };
@@ -70,9 +70,9 @@ function subjectOf(type: string, record: LiveRecord, read: (record: LiveRecord) 
   return subject;
 }
 
-const subjectsByPolicy = new WeakMap<Policy, Subject[]>();
+const subjectsByPolicy = new WeakMap<Policy, HistorySubject[]>();
 
-function policySubjects(peer: RecordView): Subject[] {
+function policySubjects(peer: RecordView): HistorySubject[] {
   const { policy } = peer;
   const known = subjectsByPolicy.get(policy);
   if (known !== undefined) return known;
@@ -108,7 +108,7 @@ function serviceSettings(record: LiveRecord): Settings {
   return settingsOf("service", { ...body, source_peer_id: record.owner, routes: body.routes.map(compact) });
 }
 
-function clientSubject(peer: RecordView, record: LiveRecord): Subject {
+function clientSubject(peer: RecordView, record: LiveRecord): HistorySubject {
   const client = peer.node.cluster.clients.get(record.id as ClientId);
   const settings = { name: record.body.name, scopes: client?.scopes, rotations: (client?.keys.length ?? 1) - 1 };
   return { type: "client", id: record.id, settings: JSON.stringify(settings), record };

@@ -29,8 +29,8 @@ import {
 import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
 import { partsOf } from "@arctic/core/internal";
 import type { PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane/internal/plan";
+import { sha256Of } from "../base/sha256.ts";
 import { forwardingRules } from "../names/forwarding.ts";
-import { sha256Of } from "../records/sha256.ts";
 import { hostMatches } from "./host-matches.ts";
 
 export interface AccessPlan {

@@ -1,3 +1,5 @@
+/** Turns a cluster's records into the plan for one host's data plane. */
+
 import {
   isId,
   isPeerBody,

@@ -81,21 +81,21 @@ function hostSelectorOf({ address }: Located): string {
   return `${formatAddress(address)}/${address.family === 4 ? 32 : 128}`;
 }
 
-/** Returns the first mistake in a domain's list of servers. */
-export function flawOfDomain(access: Access, { to }: Pick<ForwardedDomain, "to">): Fault | undefined {
+/** Returns the first fault in a domain's list of servers. */
+export function faultOfDomain(access: Access, { to }: Pick<ForwardedDomain, "to">): Fault | undefined {
   for (const target of answersItself({ to }) ? [] : to) {
     const addresses = addressesOf(access, target);
     if (addresses === undefined) return fault("domain_unusable", { cause: "unknown_server", server: target });
-    const [flaw] = addresses.flatMap((address) => access.flawOfAddress(address) ?? []);
-    if (flaw !== undefined) return fault("domain_unusable", flaw);
+    const [facts] = addresses.flatMap((address) => access.flawOfAddress(address) ?? []);
+    if (facts !== undefined) return fault("domain_unusable", facts);
   }
   return undefined;
 }
 
 /** Returns why a domain is not forwarded, at some gateways or at all of them. */
 export function faultsOfDomain(access: Access, domain: ForwardedDomain, gateways: Gateways): Fault[] {
-  const flaw = flawOfDomain(access, domain);
-  if (flaw !== undefined) return [flaw];
+  const found = faultOfDomain(access, domain);
+  if (found !== undefined) return [found];
   if (answersItself(domain)) return [];
   const servers = forwardersOf(access, domain);
   const outdated = servers.flatMap(({ address, lan }) =>

@@ -115,8 +115,8 @@ function brokenRules(was: Access, is: Access, after: State): string[] {
     });
     if (lost === undefined) return [];
     const empty = is.select(lost).isGateway ? "a gateway without a known address" : "a group without members";
-    const [flaw = `refers to ${lost}, ${empty}`] = is.flawOfRule({ ...rule, from: [], to: [lost] }) ?? [];
-    return `the rule ${rule.name} then ${flaw}`;
+    const [fault = `refers to ${lost}, ${empty}`] = is.flawOfRule({ ...rule, from: [], to: [lost] }) ?? [];
+    return `the rule ${rule.name} then ${fault}`;
   });
 }
 

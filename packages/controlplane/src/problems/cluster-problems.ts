@@ -25,12 +25,12 @@ import {
   type ClusterProblem,
   CUT_OFF,
   EVERYTHING,
-  type Finding,
-  finding,
   firewallKey,
   hostKey,
   networkKey,
+  type ProblemWithCauses,
   pathKey,
+  problemOf,
   rootCauses,
 } from "./problem.ts";
 
@@ -81,7 +81,7 @@ const ofService = ({ id, name }: Service) => ({ type: "service", id, name }) as 
 const withFacts = (found: Fault, more: Fault["facts"]): Fault => ({ ...found, facts: { ...found.facts, ...more } });
 const counted = (count: number, noun: string) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? "" : "s"}`);
 
-function peersDown({ peers, networks, services }: ClusterView): Finding[] {
+function peersDown({ peers, networks, services }: ClusterView): ProblemWithCauses[] {
   const self = peers.find(({ is_local }) => is_local);
   const down = peers.filter(({ is_down, is_unknown }) => is_down === true && is_unknown !== true);
   const ids = new Set<string>(down.map(({ id }) => id));
@@ -89,7 +89,7 @@ function peersDown({ peers, networks, services }: ClusterView): Finding[] {
     const [hub, ...others] = peers.filter(({ is_unknown, last_seen_at }) => is_unknown && last_seen_at !== undefined);
     const facts: Fault["facts"] = hub !== undefined && others.length === 0 ? { hub: ofPeer(hub).name } : {};
     return [
-      finding(CLUSTER, withFacts(fault("site_cut_off"), facts), { explains: [CUT_OFF, ...[...ids].map(hostKey)] }),
+      problemOf(CLUSTER, withFacts(fault("site_cut_off"), facts), { explains: [CUT_OFF, ...[...ids].map(hostKey)] }),
     ];
   }
   const observer: Fault["facts"] = self !== undefined && peers.length === 2 ? { observer: ofPeer(self).name } : {};
@@ -103,27 +103,27 @@ function peersDown({ peers, networks, services }: ClusterView): Finding[] {
     const { name } = subject;
     const facts = { name, seen: peer.last_seen_at?.replace(/\.\d+Z$/, "Z") ?? "", affects: affects.join(" and ") };
     const found = peer.is_agent_down ? fault("agent_down", { name }) : withFacts(fault("peer_down", facts), observer);
-    return finding(subject, found, { explains: [hostKey(peer.id)] });
+    return problemOf(subject, found, { explains: [hostKey(peer.id)] });
   });
 }
 
-function editConflicts({ access }: ClusterView): Finding[] {
-  return (access?.faults ?? []).map((conflict) => finding(CLUSTER, conflict));
+function editConflicts({ access }: ClusterView): ProblemWithCauses[] {
+  return (access?.faults ?? []).map((conflict) => problemOf(CLUSTER, conflict));
 }
 
-function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
+function hostFaults({ peers, reports = [] }: ClusterView): ProblemWithCauses[] {
   const nameById = new Map<string, string>(peers.map(({ id, name }) => [id, name]));
   const reportById = new Map(reports.map((report) => [report.peer_id, report]));
   const seenPaths = new Set<string>();
   const seenServers = new Set<string>();
   const up = peers.filter(({ is_down, is_unknown }) => is_down !== true && is_unknown !== true);
   return up.flatMap((peer) =>
-    faultsOf(peer, reportById.get(peer.id)).flatMap((one): Finding | [] => {
+    faultsOf(peer, reportById.get(peer.id)).flatMap((one): ProblemWithCauses | [] => {
       const { stopsHost, isOfCluster, isOneWay } = entryOf(one.code);
       const other = one.facts.peer_id;
       if (isOfCluster) {
         const explains = one.code === "license_suspended" ? [EVERYTHING] : [];
-        return peer.is_local ? finding(CLUSTER, one, { explains }) : [];
+        return peer.is_local ? problemOf(CLUSTER, one, { explains }) : [];
       }
       const { domain, server, via } = one.facts;
       if (domain !== undefined && server !== undefined) {
@@ -131,11 +131,11 @@ function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
         if (seenServers.has(`${one.code} ${server}`)) return [];
         seenServers.add(`${one.code} ${server}`);
         const explainedBy = [hostKey(peer.id), ...(via ? [hostKey(via), pathKey(peer.id, via)] : [])];
-        return finding(ofPeer(peer), one, { explainedBy });
+        return problemOf(ofPeer(peer), one, { explainedBy });
       }
       if (other === undefined) {
         const explains = stopsHost ? [hostKey(peer.id)] : one.code === "firewall_drops" ? [firewallKey(peer.id)] : [];
-        return finding(ofPeer(peer), one, { explains, explainedBy: one.code === "webhook_failed" ? [CUT_OFF] : [] });
+        return problemOf(ofPeer(peer), one, { explains, explainedBy: one.code === "webhook_failed" ? [CUT_OFF] : [] });
       }
       // Both ends report a path's fault, so keep only the first report.
       const path = pathKey(peer.id, other);
@@ -144,7 +144,7 @@ function hostFaults({ peers, reports = [] }: ClusterView): Finding[] {
       const facts = { ...one.facts, peer: nameById.get(other) || other };
       const isBroken = entryOf(one.code).severity === "failing";
       const explainedBy = [hostKey(peer.id), hostKey(other), ...(isBroken ? [] : [path])];
-      return finding(ofPeer(peer), { ...one, facts }, { explains: isBroken ? [path] : [], explainedBy });
+      return problemOf(ofPeer(peer), { ...one, facts }, { explains: isBroken ? [path] : [], explainedBy });
     }),
   );
 }
@@ -155,15 +155,15 @@ function faultsOf(peer: Peer, report: Report | undefined): readonly Fault[] {
   return [...idle, ...(report?.problems ?? peer.faults ?? uncodedFaultsOfPeer(peer, report))];
 }
 
-function silentPeers({ silent = [] }: ClusterView): Finding[] {
+function silentPeers({ silent = [] }: ClusterView): ProblemWithCauses[] {
   return silent.flatMap(({ peer, reason, needsOperator }) => {
     if (peer.is_down === true || peer.is_unknown === true) return [];
     const found = needsOperator ? fault("peer_not_asked") : fault("peer_silent", { error: reason });
-    return finding(ofPeer(peer), withDetail(found));
+    return problemOf(ofPeer(peer), withDetail(found));
   });
 }
 
-function versions({ peers, access }: ClusterView): Finding[] {
+function versions({ peers, access }: ClusterView): ProblemWithCauses[] {
   const known = peers.filter(({ agent_version }) => agent_version !== undefined);
   const byVersion = Map.groupBy(known, ({ agent_version = "" }) => agent_version.split(".").slice(0, 2).join("."));
   const namesOf = (all: readonly { name: string }[]) => all.map(({ name }) => name).join(", ");
@@ -175,30 +175,33 @@ function versions({ peers, access }: ClusterView): Finding[] {
     ...(outdated.length === 0 && byVersion.size > 1 ? [fault("versions_differ", { versions: list })] : []),
     ...(refusing.length > 0 ? [fault("enrolments_refused", { gateways: namesOf(refusing) })] : []),
     ...(access?.requires_approval === false ? [fault("approvals_off")] : []),
-  ].map((one) => finding(CLUSTER, one));
+  ].map((one) => problemOf(CLUSTER, one));
 }
 
 /** Returns the networks' faults. */
-function networkFaults({ networks }: ClusterView): Finding[] {
+function networkFaults({ networks }: ClusterView): ProblemWithCauses[] {
   return networks.flatMap((network) => {
     const { name, faults, peer_ids } = network;
     const all = faults ?? uncodedFaultsOfNetwork(network);
     return all.map((one) => {
       const gateways = one.facts.peer_id === undefined ? (faults ? [] : peer_ids) : [one.facts.peer_id];
-      return finding(named("network", name), one, { explains: [networkKey(name)], explainedBy: gateways.map(hostKey) });
+      return problemOf(named("network", name), one, {
+        explains: [networkKey(name)],
+        explainedBy: gateways.map(hostKey),
+      });
     });
   });
 }
 
-/** Returns the devices' faults. Devices of one gateway with the same fault are merged into one finding. */
-function deviceFaults({ devices = [] }: ClusterView): Finding[] {
+/** Returns the devices' faults. Devices of one gateway with the same fault are merged into one problem. */
+function deviceFaults({ devices = [] }: ClusterView): ProblemWithCauses[] {
   const all = devices.flatMap((device) => device.faults?.map((one) => ({ device, one })) ?? []);
   return [...Map.groupBy(all, ({ one }) => faultKey(one)).values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
     const { device, one } = first;
     const facts = { ...one.facts, ...(rest.length > 0 && { others: String(rest.length) }) };
     const explains = [first, ...rest].map((each) => networkKey(each.device.name));
-    return finding(
+    return problemOf(
       named("device", device.name),
       { ...one, facts },
       { explains, explainedBy: [hostKey(device.peer_id)] },
@@ -206,20 +209,20 @@ function deviceFaults({ devices = [] }: ClusterView): Finding[] {
   });
 }
 
-function ruleFaults({ rules }: ClusterView): Finding[] {
+function ruleFaults({ rules }: ClusterView): ProblemWithCauses[] {
   return rules.flatMap(({ name, problem, faults }) =>
     (faults ?? uncodedFaultsOfRule({ problem })).map((one) => {
       const { network } = one.facts;
-      return finding(named("rule", name), one, { explainedBy: network === undefined ? [] : [networkKey(network)] });
+      return problemOf(named("rule", name), one, { explainedBy: network === undefined ? [] : [networkKey(network)] });
     }),
   );
 }
 
 /**
- * Returns the faults of servers and domains. Items with the same cause are merged into one finding. The subject has the
+ * Returns the faults of servers and domains. Items with the same cause are merged into one problem. The subject has the
  * type `cluster`, because clients refuse a type that they do not know.
  */
-function nameFaults({ servers = [], domains = [], access }: ClusterView): Finding[] {
+function nameFaults({ servers = [], domains = [], access }: ClusterView): ProblemWithCauses[] {
   const all = Object.entries({ server: servers, domain: domains }).flatMap(([type, items]) =>
     items.flatMap(({ name, faults = [] }) =>
       faults.map((one) => ({ subject: { ...CLUSTER, id: `${type}:${name}`, name }, one })),
@@ -230,9 +233,9 @@ function nameFaults({ servers = [], domains = [], access }: ClusterView): Findin
   return [
     ...[...groups.values()].flatMap(([first, ...rest]) => {
       if (first === undefined) return [];
-      return finding(first.subject, withFacts(first.one, rest.length > 0 ? { others: String(rest.length) } : {}));
+      return problemOf(first.subject, withFacts(first.one, rest.length > 0 ? { others: String(rest.length) } : {}));
     }),
-    ...(gateways ? [finding(CLUSTER, fault("resolvers_missing", { gateways }))] : []),
+    ...(gateways ? [problemOf(CLUSTER, fault("resolvers_missing", { gateways }))] : []),
   ];
 }
 
@@ -243,8 +246,8 @@ const CODE_BY_STATE: Partial<Record<Service["state"], "service_inactive" | "serv
   degraded: "service_degraded",
 };
 
-/** Returns the services' faults. Services between the same peers with the same fault are merged into one finding. */
-function serviceFaults({ services, access }: ClusterView): Finding[] {
+/** Returns the services' faults. Services between the same peers with the same fault are merged into one problem. */
+function serviceFaults({ services, access }: ClusterView): ProblemWithCauses[] {
   const isWaiting = ({ approval }: Service) => approval === "missing" && access?.requires_approval === true;
   const others = services.filter((service) => !isWaiting(service));
   const groups = Map.groupBy(others, (one) => `${endsOf(one)} ${one.state} ${one.reason}`);
@@ -252,7 +255,7 @@ function serviceFaults({ services, access }: ClusterView): Finding[] {
     ...services
       .filter(isWaiting)
       .map((service) =>
-        finding(ofService(service), fault("service_unapproved", { name: service.name, id: service.id })),
+        problemOf(ofService(service), fault("service_unapproved", { name: service.name, id: service.id })),
       ),
     ...[...groups.values()].flatMap(([service, ...rest]) => {
       const code = service && CODE_BY_STATE[service.state];
@@ -260,7 +263,7 @@ function serviceFaults({ services, access }: ClusterView): Finding[] {
       const facts = { detail: service.reason ?? "", ...(rest.length > 0 && { others: String(rest.length) }) };
       const ends = endsOf(service);
       const explainedBy = [...ends.map(hostKey), ...ends.map(firewallKey), pathKey(...ends)];
-      return finding(ofService(service), fault(code, facts), { explainedBy });
+      return problemOf(ofService(service), fault(code, facts), { explainedBy });
     }),
     ...shadowedRoutes(services),
   ];
@@ -270,7 +273,7 @@ function serviceFaults({ services, access }: ClusterView): Finding[] {
  * Finds routes that get no traffic because an older service has the same route to the same peer. Equal routes to other
  * peers are fine: they take over on failure.
  */
-function shadowedRoutes(services: readonly Service[]): Finding[] {
+function shadowedRoutes(services: readonly Service[]): ProblemWithCauses[] {
   const firstByRoute = new Map<string, Service>();
   return services
     .toSorted((a, b) => (a.id < b.id ? -1 : 1))
@@ -280,15 +283,15 @@ function shadowedRoutes(services: readonly Service[]): Finding[] {
         const first = firstByRoute.get(`${endsOf(service)} ${route}`) ?? service;
         firstByRoute.set(`${endsOf(service)} ${route}`, first);
         const facts = { name: service.name, route, other: first.name };
-        return first === service ? [] : finding(ofService(service), fault("service_shadowed", facts));
+        return first === service ? [] : problemOf(ofService(service), fault("service_shadowed", facts));
       }),
     );
 }
 
-function namesakes({ peers, services }: ClusterView): Finding[] {
+function namesakes({ peers, services }: ClusterView): ProblemWithCauses[] {
   const repeated = (what: string, all: readonly { readonly name: string }[]) =>
     [...Map.groupBy(all, ({ name }) => name)]
       .filter(([name, group]) => name !== "" && group.length > 1)
-      .map(([shared, { length }]) => finding(CLUSTER, fault("same_name", { what, shared, count: String(length) })));
+      .map(([shared, { length }]) => problemOf(CLUSTER, fault("same_name", { what, shared, count: String(length) })));
   return [...repeated("peers", peers), ...repeated("services", services)];
 }

@@ -14,7 +14,7 @@ export interface ClusterProblem extends Fault {
 }
 
 /** A problem with its causes and consequences. Both lists hold keys such as `host ID`. */
-export interface Finding {
+export interface ProblemWithCauses {
   readonly problem: ClusterProblem;
   readonly explains: readonly string[];
   readonly explainedBy: readonly string[];
@@ -30,11 +30,11 @@ export const firewallKey = (id: string): string => `firewall ${id}`;
 export const pathKey = (one: string, other: string): string => `path ${[one, other].sort().join(" ")}`;
 export const networkKey = (name: string): string => `network ${name}`;
 
-export function finding(
+export function problemOf(
   subject: ClusterProblem["subject"],
   { code, facts }: Fault,
-  { explains = [], explainedBy = [] }: Partial<Omit<Finding, "problem">> = {},
-): Finding {
+  { explains = [], explainedBy = [] }: Partial<Omit<ProblemWithCauses, "problem">> = {},
+): ProblemWithCauses {
   const { severity, text } = entryOf(code);
   const words = text({ ...(entryOf(code) === entryOf("reported") && { detail: code }), ...facts, ...subject });
   return { problem: { code, severity, subject, facts, text: words }, explains, explainedBy };
@@ -46,11 +46,11 @@ const SEVERITIES: readonly Severity[] = ["failing", "warning", "note"];
  * Drops each problem that another problem explains. Sorts the rest worst first, in the same order on every peer.
  * @param unknown the keys of possible causes that cannot be checked now. They hide their consequences, too.
  */
-export function rootCauses(findings: readonly Finding[], unknown: readonly string[] = []): ClusterProblem[] {
-  const explained = new Set([...unknown, ...findings.flatMap(({ explains }) => explains)]);
-  const isExplained = ({ explainedBy }: Finding) =>
+export function rootCauses(faults: readonly ProblemWithCauses[], unknown: readonly string[] = []): ClusterProblem[] {
+  const explained = new Set([...unknown, ...faults.flatMap(({ explains }) => explains)]);
+  const isExplained = ({ explainedBy }: ProblemWithCauses) =>
     explainedBy.length > 0 && (explained.has(EVERYTHING) || explainedBy.some((key) => explained.has(key)));
-  return findings
+  return faults
     .filter((one) => !isExplained(one))
     .map(({ problem }) => problem)
     .sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));

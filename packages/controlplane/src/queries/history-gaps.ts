@@ -31,7 +31,7 @@ export function gapAt({ since, gaps = [] }: History, { at, isLatest = false }: R
       (until === undefined || time <= Date.parse(until)) && (isLatest || from === undefined || time > Date.parse(from)),
   );
   if (gap === undefined) return undefined;
-  if (gap.until === undefined) return "this peer currently cannot write it";
+  if (gap.until === undefined) return "this peer cannot write it at the moment";
   return `it lacks changes from ${gap.from === undefined ? "before" : `between ${gap.from} and`} ${gap.until}`;
 }
 

@@ -167,7 +167,7 @@ const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "ex
 /**
  * Merges the traces of a service's two ends, up to the first hop that fails. The exit's trace is preferred for the hop
  * `exit`, unless the connection has passed it or the exit has not tested it. The entry's trace is preferred for the
- * others, because the entry has tested the whole path. If the server was silent, the exit's finding explains why.
+ * others, because the entry has tested the whole path. If the server was silent, the exit's hop explains why.
  */
 export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
   // The entry leaves the hop `exit` open if its TCP probe got no answer at all.

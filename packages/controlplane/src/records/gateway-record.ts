@@ -5,8 +5,8 @@ import { capabilitiesOf, SESSION_CLAIMS } from "@arctic/core/access";
 import { DEVICE_LOG, DEVICE_LOG_RECORDS, ENROLMENT_RECORDS, ENROLMENTS } from "@arctic/core/internal";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane/internal/plan";
 import type * as z from "zod";
+import { jsonBytesOf } from "../base/json-body.ts";
 import { GATEWAY_REPORT } from "./gateway-hosts.ts";
-import { jsonBytesOf } from "./json-body.ts";
 import { isDown, MAX_REPORT_BYTES, stateReportKind } from "./state-report.ts";
 import type { RecordView } from "./view.ts";
 

@@ -7,8 +7,8 @@ import { faults } from "@arctic/client/schema";
 import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import * as z from "zod";
+import { jsonBytesOf } from "../base/json-body.ts";
 import { withDetail, withDetailOnly } from "../compat/fault-detail.ts";
-import { jsonBytesOf } from "./json-body.ts";
 
 export const STATE_REPORT = "app.states";
 

@@ -4,7 +4,7 @@
 
 import { type Cidr, formatAddress, type IpAddress, isInCidr, parseAddress, parseCidr } from "../encoding/cidr.ts";
 import type { FactsOf } from "../faults/fault.ts";
-import { SELECTOR_FLAWS } from "../faults/policy.ts";
+import { SELECTOR_FAULTS } from "../faults/policy.ts";
 import { type AnyDevice, networksOfDevice } from "./devices.ts";
 import type { NamedServer } from "./dns.ts";
 import { hostSelectedBy } from "./gateway-selectors.ts";
@@ -224,7 +224,7 @@ export class Access {
   /** Like {@link problemOfRule}, but returns the problem and its remedy separately. */
   flawOfRule(rule: Rule): readonly [what: string, remedy: string] | undefined {
     const flaw = this.flawFacts(rule);
-    return flaw && SELECTOR_FLAWS[flaw.cause](flaw.selector);
+    return flaw && SELECTOR_FAULTS[flaw.cause](flaw.selector);
   }
 
   /** Like {@link problemOfRule}, but returns facts. */

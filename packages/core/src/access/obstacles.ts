@@ -1,4 +1,4 @@
-/** Finds the obstacles that keep a valid rule from taking effect, and suggests remedies. */
+/** Finds the faults that keep a valid rule from taking effect, and suggests remedies. */
 
 import { type Cidr, formatCidr, networkOf, parseCidr } from "../encoding/cidr.ts";
 import { type Fault, fault, faultKey, faultText } from "../faults/fault.ts";
@@ -17,8 +17,8 @@ const MAX_LISTED = 3;
 
 /** Returns all faults that keep a rule, or a part of it, from taking effect. Pure. */
 export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): Fault[] {
-  const flaw = access.flawFacts(given);
-  if (flaw !== undefined) return [fault("rule_matches_nothing", flaw)];
+  const facts = access.flawFacts(given);
+  if (facts !== undefined) return [fault("rule_matches_nothing", facts)];
   const rule = access.resolve(given);
   const from = networksOf(rule.from);
   const to = networksOf(rule.to);

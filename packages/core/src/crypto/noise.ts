@@ -51,7 +51,7 @@ export class CipherState {
 }
 
 /** The ciphers of both directions, and the hash that identifies this connection. */
-export interface Session {
+export interface NoiseSession {
   readonly sending: CipherState;
   readonly receiving: CipherState;
   /** 32 bytes that only the two ends can compute. */
@@ -102,7 +102,7 @@ export class NoiseHandshake {
   }
 
   /** Ends the handshake (`Split`). */
-  split(isInitiator: boolean): Session {
+  split(isInitiator: boolean): NoiseSession {
     const [first, second] = this.#derive(new Uint8Array());
     const toResponder = new CipherState(first, this.#provider);
     const toInitiator = new CipherState(second, this.#provider);

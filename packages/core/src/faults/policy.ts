@@ -72,8 +72,8 @@ const GATEWAY_REFUSES = {
 
 const NOT_CARRIED = { ...GATEWAY_UNUSABLE, ...GATEWAY_REFUSES };
 
-/** For each flaw of a rule's selector: a text that completes "the rule NAME …", and the remedy. */
-export const SELECTOR_FLAWS = {
+/** For each fault of a rule's selector: a text that completes "the rule NAME …", and the remedy. */
+export const SELECTOR_FAULTS = {
   no_networks: (selector) => [`refers to ${selector}, but there is no network yet`, "add one with arctic networks add"],
   outside_networks: (selector) => [
     `refers to ${selector}, which is not inside a network`,
@@ -97,10 +97,10 @@ export const SELECTOR_FLAWS = {
   ],
 } satisfies Record<string, (selector: string) => readonly [what: string, remedy: string]>;
 
-const flawed =
-  (flaw: keyof typeof SELECTOR_FLAWS) =>
+const faulty =
+  (cause: keyof typeof SELECTOR_FAULTS) =>
   ({ selector }: Facts<"selector">) =>
-    `it ${SELECTOR_FLAWS[flaw](selector).join(": ")}`;
+    `it ${SELECTOR_FAULTS[cause](selector).join(": ")}`;
 
 const NEEDS_FOR_DEVICES = "a running data plane with WireGuard and CAP_SYS_ADMIN";
 
@@ -131,12 +131,12 @@ export const POLICY_FAULTS = {
   },
 
   rule_matches_nothing: {
-    no_networks: flawed("no_networks"),
-    outside_networks: flawed("outside_networks"),
-    unknown_name: flawed("unknown_name"),
-    unknown_gateway: flawed("unknown_gateway"),
-    from_gateway: flawed("from_gateway"),
-    from_internet: flawed("from_internet"),
+    no_networks: faulty("no_networks"),
+    outside_networks: faulty("outside_networks"),
+    unknown_name: faulty("unknown_name"),
+    unknown_gateway: faulty("unknown_gateway"),
+    from_gateway: faulty("from_gateway"),
+    from_internet: faulty("from_internet"),
     two_families: () =>
       "it has only IPv4 on one side and only IPv6 on the other: use networks of the same address family on both sides",
     one_gateway: () =>

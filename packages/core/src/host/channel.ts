@@ -1,6 +1,6 @@
 import * as LIMITS from "../base/limits.ts";
 import type { Crypto } from "../crypto/crypto.ts";
-import { NOISE_MESSAGE_BYTES, NoiseError, NoiseHandshake, type Session, TAG_BYTES } from "../crypto/noise.ts";
+import { NOISE_MESSAGE_BYTES, NoiseError, NoiseHandshake, type NoiseSession, TAG_BYTES } from "../crypto/noise.ts";
 import { concatBytes } from "../encoding/framing.ts";
 import { textFromUtf8, utf8FromText } from "../encoding/utf8.ts";
 
@@ -35,7 +35,7 @@ export class Channel {
   /** The first message, which the initiator sends. */
   readonly greeting: Uint8Array | undefined;
   readonly #handshake: NoiseHandshake;
-  #session: Session | undefined;
+  #session: NoiseSession | undefined;
   #parts: Uint8Array[] = [];
   #bytes = 0;
 
@@ -70,7 +70,7 @@ export class Channel {
     return { binding: this.#session.handshakeHash, ...(answer === undefined ? {} : { answer }) };
   }
 
-  #open({ receiving }: Session, message: Uint8Array): Received {
+  #open({ receiving }: NoiseSession, message: Uint8Array): Received {
     const part = receiving.decrypt(message);
     this.#bytes += part.length;
     if (this.#bytes > LIMITS.frameBytes + CHUNK_BYTES) throw new NoiseError("a text is too long");

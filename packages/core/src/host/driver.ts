@@ -1,3 +1,5 @@
+/** Connects a pure node to a store, a transport and a clock. */
+
 import type { Now } from "../base/time.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { ClusterNode, Step } from "../node/contract/cluster-node.ts";

@@ -1,3 +1,5 @@
+/** Assembles a node from its components, and passes each input and each message to the component that handles it. */
+
 import { type Rejection, rejectionOf } from "../base/rejection.ts";
 import type { Result } from "../base/result.ts";
 import { frozenCopy } from "../base/snapshot.ts";

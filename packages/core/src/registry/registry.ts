@@ -1,3 +1,5 @@
+/** Indexes the records that a peer holds, and keeps their digests up to date. */
+
 import type { Crypto } from "../crypto/crypto.ts";
 import { base64urlFromBytes } from "../encoding/base64url.ts";
 import type { OwnerId } from "../identity/id.ts";

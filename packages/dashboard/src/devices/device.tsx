@@ -13,7 +13,7 @@ import { Card, DescriptionList, Refusal } from "../parts/parts.tsx";
 import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
-import { Findings, HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
+import { Faults, HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
 import { renaming } from "./rename.ts";
 import { Connection, expiryText, FileBadge, useDeviceStates } from "./states.tsx";
 import { resumption, suspension } from "./suspend.ts";
@@ -36,7 +36,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
     act: async () => setIssued(await putWithNewKey(name, fieldsOf(POLICY_FIELDS.device, device), etag)),
   });
   // Omit the warnings while the file's card is open, because that card shows them.
-  const findings = [...(file_status?.reasons ?? []), ...((issued === undefined && file_status?.warnings) || [])];
+  const faults = [...(file_status?.reasons ?? []), ...((issued === undefined && file_status?.warnings) || [])];
   return (
     <>
       <div class="page-head">
@@ -63,7 +63,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
           <p>{connection.text}</p>
         )}
         {device.problem !== undefined && <p class="reason">{device.problem}</p>}
-        <Findings lines={findings.map(({ message }) => message)} />
+        <Faults lines={faults.map(({ message }) => message)} />
         <Refusal error={refusal ?? states.refusal} />
       </Card>
       <div class="actions">

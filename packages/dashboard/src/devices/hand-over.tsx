@@ -64,7 +64,7 @@ export function HandOver({
   };
   return (
     <Card title={`WireGuard file for ${device.name}`}>
-      <Findings lines={[...warnings, ...unrecorded]} />
+      <Faults lines={[...warnings, ...unrecorded]} />
       <p>{device.problem ?? reachText(device)}</p>
       {file !== undefined && (
         <>
@@ -87,7 +87,7 @@ export function HandOver({
   );
 }
 
-export function Findings({ lines }: { readonly lines: readonly string[] }) {
+export function Faults({ lines }: { readonly lines: readonly string[] }) {
   if (lines.length === 0) return null;
   return (
     <ul class="problems" aria-label="Warnings">

@@ -8,7 +8,7 @@ import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
 import { deletion } from "./device.tsx";
-import { Findings } from "./hand-over.tsx";
+import { Faults } from "./hand-over.tsx";
 import {
   Connection,
   connectionWord,
@@ -65,7 +65,7 @@ export function DevicesPage({ state }: { readonly state: State }) {
         </div>
       </div>
       <Refusal error={refusal} />
-      <Findings lines={summaryOf(devices, [...stateByName.values()])} />
+      <Faults lines={summaryOf(devices, [...stateByName.values()])} />
       {devices.length === 0 ? (
         <p class="empty">There are no devices yet. Laptops, phones and routers join with WireGuard's own app.</p>
       ) : (

@@ -13,7 +13,7 @@ import { deviceFile } from "@arctic/controlplane";
 const REQUEST_LIMIT_MS = 20_000;
 
 /** A failed request. The message tells the person what to do. */
-export class Refusal extends Error {
+export class SignInRefusal extends Error {
   /** Undefined if the gateway did not answer. */
   readonly code: PageRefusalCode | undefined;
 
@@ -32,11 +32,11 @@ export interface NewFile {
 }
 
 /** Returns the refusal that ended a sign-in, and removes it from the address. Anybody can write a link, so only known codes count. */
-export function takeRedirectRefusal(): Refusal | undefined {
+export function takeRedirectRefusal(): SignInRefusal | undefined {
   const code = new URLSearchParams(location.search).get("refusal");
   if (code === null) return undefined;
   history.replaceState(null, "", location.pathname);
-  return isRefusalCode(code) ? new Refusal(code, PAGE_REFUSALS[code]) : undefined;
+  return isRefusalCode(code) ? new SignInRefusal(code, PAGE_REFUSALS[code]) : undefined;
 }
 
 function isRefusalCode(code: string): code is PageRefusalCode {
@@ -66,7 +66,7 @@ export async function replaceFile(session: PageSession, label: string): Promise<
 
 function fileText(device: PageFile, privateKey: string): string {
   const text = deviceFile(device, privateKey);
-  if (text === undefined) throw new Refusal("device_unusable", PAGE_REFUSALS.device_unusable);
+  if (text === undefined) throw new SignInRefusal("device_unusable", PAGE_REFUSALS.device_unusable);
   return text;
 }
 
@@ -89,8 +89,9 @@ async function request<T>(method: string, path: string, session?: PageSession, b
   } catch {
     // The network failed, or a reverse proxy answered with its own error page.
   }
-  if (refusal.code !== undefined && refusal.message !== undefined) throw new Refusal(refusal.code, refusal.message);
-  throw new Refusal(
+  if (refusal.code !== undefined && refusal.message !== undefined)
+    throw new SignInRefusal(refusal.code, refusal.message);
+  throw new SignInRefusal(
     undefined,
     "The gateway is not responding. Check your connection, turn your WireGuard tunnel off, and try again.",
   );

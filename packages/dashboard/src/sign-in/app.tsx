@@ -2,13 +2,13 @@
 import type { PageSession } from "@arctic/client/internal";
 import { useState } from "preact/hooks";
 import { timeText } from "../parts/format.ts";
-import { type NewFile, type Refusal, signOut } from "./api.ts";
+import { type NewFile, type SignInRefusal, signOut } from "./api.ts";
 import { Devices } from "./devices.tsx";
 import { HandOver } from "./hand-over.tsx";
 import { Notice, RefusalText, SignInLink, useAction } from "./parts.tsx";
 import { useSession } from "./use-session.ts";
 
-export function App({ redirectRefusal }: { readonly redirectRefusal: Refusal | undefined }) {
+export function App({ redirectRefusal }: { readonly redirectRefusal: SignInRefusal | undefined }) {
   const { session, refusal, refresh } = useSession();
   const [file, setFile] = useState<NewFile>();
   const [signInRefusal, setSignInRefusal] = useState(redirectRefusal);

@@ -1,7 +1,7 @@
 /** The elements that the views of the page share. */
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Refusal } from "./api.ts";
+import { SignInRefusal } from "./api.ts";
 
 /** The heading of a view that replaces another. It takes the focus, so that keyboards and screen readers continue there. */
 export function Heading({ children }: { readonly children: ComponentChildren }) {
@@ -39,7 +39,7 @@ export function SignInLink({ children }: { readonly children: string }) {
   );
 }
 
-export function RefusalText({ refusal }: { readonly refusal: Refusal | undefined }) {
+export function RefusalText({ refusal }: { readonly refusal: SignInRefusal | undefined }) {
   if (refusal === undefined) return null;
   return (
     <p class="notice bad" role="alert">
@@ -50,14 +50,14 @@ export function RefusalText({ refusal }: { readonly refusal: Refusal | undefined
 
 interface Action {
   readonly isRunning: boolean;
-  readonly refusal: Refusal | undefined;
+  readonly refusal: SignInRefusal | undefined;
   /** Does nothing while an earlier call is running. */
   run(act: () => Promise<void>): void;
 }
 
 /** Tracks a request that the person starts. */
 export function useAction(): Action {
-  const [{ isRunning, refusal }, set] = useState<{ isRunning?: true; refusal?: Refusal }>({});
+  const [{ isRunning, refusal }, set] = useState<{ isRunning?: true; refusal?: SignInRefusal }>({});
   const run = (act: () => Promise<void>): void => {
     if (isRunning) return;
     set({ isRunning: true });
@@ -66,9 +66,9 @@ export function useAction(): Action {
       (error: unknown) =>
         set({
           refusal:
-            error instanceof Refusal
+            error instanceof SignInRefusal
               ? error
-              : new Refusal(undefined, `Something went wrong. Tell your administrator: ${error}`),
+              : new SignInRefusal(undefined, `Something went wrong. Tell your administrator: ${error}`),
         }),
     );
   };

@@ -1,14 +1,14 @@
 /** Keeps the page's copy of the session current. */
 import type { PageSession } from "@arctic/client/internal";
 import { useCallback, useEffect, useRef, useState } from "preact/hooks";
-import { type Refusal, readSession } from "./api.ts";
+import { readSession, type SignInRefusal } from "./api.ts";
 
 const REFRESH_MS = 10_000;
 
 /** Both fields are absent until the gateway has answered. If it stops answering, both are present. */
 interface SessionState {
   readonly session?: PageSession | undefined;
-  readonly refusal?: Refusal;
+  readonly refusal?: SignInRefusal;
 }
 
 /** Reads the session now, whenever the page becomes visible, and regularly while it is visible. `refresh` does not reject. */
@@ -19,7 +19,7 @@ export function useSession(): SessionState & { refresh(): Promise<void> } {
     const request = ++latestRequest.current;
     const next: SessionState = await readSession().then(
       (session) => ({ session }),
-      (refusal: Refusal) => ({ refusal }),
+      (refusal: SignInRefusal) => ({ refusal }),
     );
     if (request !== latestRequest.current) return;
     const hasEnded = next.refusal?.code === "signed_out" || next.refusal?.code === "blocked";

@@ -2,7 +2,7 @@ import type { ClusterEvent, Service } from "@arctic/client";
 import { RequestError, readPages, request } from "../api/request.ts";
 import { followEvents } from "../api/shared-events.ts";
 import { hasScope } from "./rights.ts";
-import type { Session } from "./store.ts";
+import type { OperatorSession } from "./store.ts";
 import { currentState, render, type State, update } from "./store.ts";
 
 /**
@@ -164,7 +164,7 @@ async function refresh(): Promise<void> {
 
 async function readEverything(): Promise<void> {
   // Only the dashboard has this route, so it is no operation of the API.
-  const session: Session = await request("GET", "/v1/dashboard/session");
+  const session: OperatorSession = await request("GET", "/v1/dashboard/session");
   const configuration = readInTurn(() => readConfiguration(session));
   await Promise.all([configuration, readOverview(), readLicense(), readReport(session.peer_id)]);
   if (following.signal.aborted) return;

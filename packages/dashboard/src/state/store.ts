@@ -16,7 +16,7 @@ import type {
 import { useEffect, useState } from "preact/hooks";
 
 /** The signed-in user and their permissions. */
-export interface Session {
+export interface OperatorSession {
   readonly peer_id: Peer["id"];
   readonly client_id: string;
   readonly scopes: readonly string[];
@@ -25,7 +25,7 @@ export interface Session {
 
 /** Everything that the pages show. */
 export interface State {
-  readonly session: Session | "loading" | "signed_out";
+  readonly session: OperatorSession | "loading" | "signed_out";
   /** The problem that keeps the page from being up to date. */
   readonly errorText: string | undefined;
   /** The problems and states that the agent has computed. */

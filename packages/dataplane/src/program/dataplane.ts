@@ -1,3 +1,5 @@
+/** Wires the parts of the data plane together, and passes each plan to the kernel, Pegasus, Tempest and the resolver. */
+
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { fault, faultText, type MissingWireguard } from "@arctic/core/faults";
@@ -242,7 +244,7 @@ export class Dataplane {
 
   /** Lists the host's faults. Missing kernel modules come first, because they cause other faults. */
   async faults(): Promise<HostFault[]> {
-    const [modules, observed] = await Promise.all([this.modules.findings(this.#desired), this.observer.faults()]);
+    const [modules, observed] = await Promise.all([this.modules.faults(this.#desired), this.observer.faults()]);
     const ofTwins = this.#twins.fault === undefined ? [] : [hostFaultOf(this.#twins.fault)];
     return [...modules.map((found) => hostFaultOf(found)), ...observed, ...ofTwins, ...this.resolver.faults()];
   }

@@ -8,19 +8,19 @@ import { observeKernel } from "../kernel/reconcile/observed.ts";
 import { readAllocations, readExitNetworks, readPlan, readSysctlJournal } from "../kernel/reconcile/state-files.ts";
 import { findConflicts, type HostState } from "../monitoring/diagnose/find-conflicts.ts";
 import { readForeignChains } from "../monitoring/diagnose/foreign-ruleset.ts";
-import { healthFindings, readHostHealth } from "../monitoring/diagnose/host-health.ts";
+import { healthFaults, readHostHealth } from "../monitoring/diagnose/host-health.ts";
 import { KernelModules } from "../monitoring/diagnose/kernel-modules.ts";
-import { lostReplyFindings } from "../monitoring/diagnose/lost-replies.ts";
-import { connectionLoopFindings, packetLoopFindings } from "../monitoring/diagnose/routing-loops.ts";
+import { lostReplyFaults } from "../monitoring/diagnose/lost-replies.ts";
+import { connectionLoopFaults, packetLoopFaults } from "../monitoring/diagnose/routing-loops.ts";
 import { traceHere } from "../monitoring/diagnose/trace.ts";
-import { uplinkFindings, withUplinks } from "../monitoring/diagnose/uplink-findings.ts";
+import { uplinkFaults, withUplinks } from "../monitoring/diagnose/uplink-faults.ts";
 import { factsOf } from "../pegasus/ends/flow-filter.ts";
 import { createHostAddresses } from "../pegasus/ends/host-addresses.ts";
 import {
-  type Finding,
   type Inspection,
   impactText,
   type Part,
+  type ScopedFault,
   type Trace,
   type TraceRequest,
 } from "../plan/contract/inspection.ts";
@@ -56,7 +56,7 @@ async function surveyHost(dataplane: Dataplane, options: DataplaneOptions) {
     dataplane.observe(),
     readForeignChains(options.runner),
   ]);
-  // Drop the findings about whole services, because the trace evaluates the firewall for its own connection.
+  // Drop the faults of whole services, because the trace evaluates the firewall for its own connection.
   const conflicts = (await findConflicts(options, host)).filter(({ serviceId }) => serviceId === undefined);
   return { host, observation, chains, conflicts };
 }
@@ -74,7 +74,7 @@ async function traceHost(
     const isProbed = observation.services.some((one) => one.service_id === serviceId && one.probed_at !== undefined);
     // Ignore a closed port unless probes show that it blocks traffic.
     const proven = conflicts.filter(({ code, part }) => code !== "port_closed" || (part === "tunnel" && !isProbed));
-    const stopsTraffic = ({ part }: Finding<FaultCode>) => part === "all" || part === "exit" || part === traffic;
+    const stopsTraffic = ({ part }: ScopedFault<FaultCode>) => part === "all" || part === "exit" || part === traffic;
     const own = host.desired.faults.filter((one) => one.serviceId === serviceId && stopsTraffic(one));
     return [...own.map((one) => textWithService(one, plan)), ...proven.filter(stopsTraffic).map(faultText)];
   };
@@ -107,18 +107,18 @@ export async function inspectHost(
   const { state, sysctls } = options;
   const { plan } = dataplane;
   const host = await hostState(plan, options, dataplane.missingWireguard);
-  const [modules, problems] = await Promise.all([dataplane.modules.findings(host.desired), findingsOf(host, options)]);
+  const [modules, problems] = await Promise.all([dataplane.modules.faults(host.desired), faultsOf(host, options)]);
   const pegasus = await dataplane.pegasus.report();
-  const loops = pegasus.type === "running" ? connectionLoopFindings(plan, pegasus.counters.services, Date.now()) : [];
-  loops.push(...packetLoopFindings(options.setCounters));
-  const health = healthFindings(await readHostHealth(sysctls, state.path));
+  const loops = pegasus.type === "running" ? connectionLoopFaults(plan, pegasus.counters.services, Date.now()) : [];
+  loops.push(...packetLoopFaults(options.setCounters));
+  const health = healthFaults(await readHostHealth(sysctls, state.path));
   const findings = [
     ...modules.map(rendered),
     ...problems,
     ...loops.map(rendered),
-    ...(await lostReplyFindings(host.desired.routedLans, options)).map(rendered),
+    ...(await lostReplyFaults(host.desired.routedLans, options)).map(rendered),
     ...health.map(rendered),
-    ...uplinkFindings(options.uplinks?.observe()),
+    ...uplinkFaults(options.uplinks?.observe()),
   ];
   if (!withTexts) return { findings, texts: [] };
   const planText = { name: "plan", text: cut(JSON.stringify(plan, null, 1)) };
@@ -136,14 +136,11 @@ export async function checkHost(options: DataplaneOptions): Promise<Inspection["
   const plan = await readPlan(options.state);
   if (plan === undefined) return [{ part: "all", text: faultText(fault("no_plan")) }];
   const host = await hostState(plan, options, (await findWireguard(options.runner)).missing);
-  const modules = await new KernelModules(options.runner).findings(host.desired);
-  return [
-    ...modules.filter(({ severity }) => severity === "error").map(rendered),
-    ...(await findingsOf(host, options)),
-  ];
+  const modules = await new KernelModules(options.runner).faults(host.desired);
+  return [...modules.filter(({ severity }) => severity === "error").map(rendered), ...(await faultsOf(host, options))];
 }
 
-async function findingsOf(host: HostState, options: DataplaneOptions): Promise<Inspection["findings"]> {
+async function faultsOf(host: HostState, options: DataplaneOptions): Promise<Inspection["findings"]> {
   const { networkFaults, faults } = host.desired;
   // A network's fault is also the fault of each leg into that network. List it once.
   const ofNetworks = new Set([...networkFaults.values()].map(faultKey));
@@ -179,12 +176,12 @@ async function hostState(
   return { plan, hostInfo, desired: desiredState(plan, hostInfo, options.host) };
 }
 
-const rendered = (finding: Finding) => ({ part: impactText(finding), text: faultText(finding) });
+const rendered = (found: ScopedFault) => ({ part: impactText(found), text: faultText(found) });
 
 /** Renders a fault of the desired state, whose sentence does not name its service. */
-function textWithService(finding: Finding<FaultCode>, plan: NetworkPlan): string {
-  const name = plan.services.find(({ service_id }) => service_id === finding.serviceId)?.name ?? finding.serviceId;
-  return `service ${name}: ${faultText(finding)}`;
+function textWithService(found: ScopedFault<FaultCode>, plan: NetworkPlan): string {
+  const name = plan.services.find(({ service_id }) => service_id === found.serviceId)?.name ?? found.serviceId;
+  return `service ${name}: ${faultText(found)}`;
 }
 
 /**

@@ -10,7 +10,7 @@ import type { PegasusReport } from "../monitoring/report/service-state.ts";
 import type { Uplinks } from "../paths/uplinks/uplinks.ts";
 import type { Pegasus, PegasusOptions, StartPegasus } from "../pegasus/contract.ts";
 import type { SiteReport } from "../plan/contract/gateway-report.ts";
-import type { Finding } from "../plan/contract/inspection.ts";
+import type { ScopedFault } from "../plan/contract/inspection.ts";
 import type { NetworkPlan } from "../plan/contract/plan.ts";
 import type { Allocations } from "../plan/desired/allocation.ts";
 import type { RunSettings } from "./config.ts";
@@ -59,7 +59,7 @@ export class PegasusControl {
   }
 
   /** Records the reconciler's view of this host. Returns whether the plan must be sent to Pegasus again. */
-  noteSite(site: SiteReport, faults: readonly Finding<FaultCode>[]): boolean {
+  noteSite(site: SiteReport, faults: readonly ScopedFault<FaultCode>[]): boolean {
     const lostServiceIds = new Set(
       faults.filter(({ part }) => part === "exit").flatMap(({ serviceId }) => serviceId ?? []),
     );

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { ConflictInput } from "../../src/monitoring/diagnose/conflict-findings.ts";
+import type { ConflictInput } from "../../src/monitoring/diagnose/conflict-faults.ts";
 import { chainsFrom } from "../../src/monitoring/diagnose/foreign-ruleset.ts";
-import { findingsOn, HOME } from "./support/conflict-findings.ts";
+import { faultsOn, HOME } from "./support/conflict-findings.ts";
 
 type Expression = Record<string, unknown>;
 
@@ -61,7 +61,7 @@ const FROM_LAN = [link("iifname", "lan0"), link("oifname", "arx-*"), accept];
 const to = (addr: string, len: number) =>
   match({ payload: { protocol: "ip", field: "daddr" } }, { prefix: { addr, len } });
 
-const find = (table: unknown, more: Partial<ConflictInput> = {}) => findingsOn({ chains: chainsFrom(table), ...more });
+const find = (table: unknown, more: Partial<ConflictInput> = {}) => faultsOn({ chains: chainsFrom(table), ...more });
 
 test("a host without other programs' rules has no conflicts", () => {
   expect(find(undefined)).toEqual([]);

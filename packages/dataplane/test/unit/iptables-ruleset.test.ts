@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { chainsFromSave } from "../../src/monitoring/diagnose/iptables-ruleset.ts";
-import { findingsOn } from "./support/conflict-findings.ts";
+import { faultsOn } from "./support/conflict-findings.ts";
 
 /** A ruleset in the output format of `iptables-legacy-save -t filter`. */
 const saved = (input: readonly string[], forward: readonly string[], policy = "DROP"): string =>
@@ -24,7 +24,7 @@ const saved = (input: readonly string[], forward: readonly string[], policy = "D
   ].join("\n");
 
 const find = (text: string, family: "ip" | "ip6" = "ip") =>
-  findingsOn({ chains: chainsFromSave(text, family, "iptables-legacy") });
+  faultsOn({ chains: chainsFromSave(text, family, "iptables-legacy") });
 
 const OUR_INPUT = ["-p tcp -m multiport --dports 80,61000 -j ACCEPT", "-p udp -m udp --dport 51800:51900 -j ACCEPT"];
 const OUR_LINKS = [
@@ -34,12 +34,12 @@ const OUR_LINKS = [
 
 describe("rules of iptables-legacy with a policy of DROP", () => {
   test("drop a service and its tunnel, and each finding names the rule to add", () => {
-    const findings = find(saved([], []));
-    expect(findings.map((text) => text.split(";")[0])).toEqual([
+    const faults = find(saved([], []));
+    expect(faults.map((text) => text.split(";")[0])).toEqual([
       "all: the firewall's chain FORWARD of table ip filter, which iptables-legacy lists, drops the packets of office from lan0 to 10.71.3.0/24",
       "tunnel: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops the tunnel's packets on UDP port 51840",
     ]);
-    expect(findings[0]).toContain("iptables-legacy -I FORWARD -i lan0 -o arx-0 -d 10.71.3.0/24 -j ACCEPT");
+    expect(faults[0]).toContain("iptables-legacy -I FORWARD -i lan0 -o arx-0 -d 10.71.3.0/24 -j ACCEPT");
     expect(find(saved([], []), "ip6")[0]).toContain("ip6tables-legacy -I INPUT -p udp --dport 51840 -j ACCEPT");
   });
 

@@ -14,7 +14,7 @@ export interface Stamp {
   readonly count: number;
 }
 
-export interface Change extends Stamp {
+export interface ItemChange extends Stamp {
   readonly version: number;
   readonly device: string;
 }
@@ -28,7 +28,7 @@ export function compareStamps(a: Stamp, b: Stamp): number {
 }
 
 /** Returns the winning change. */
-export function winnerOf<C extends Change>(changes: readonly C[]): C | undefined {
+export function winnerOf<C extends ItemChange>(changes: readonly C[]): C | undefined {
   if (changes.length < 2) return changes[0];
   return changes.toSorted((a, b) => compareStamps(b, a) || b.version - a.version || (a.device < b.device ? 1 : -1))[0];
 }

@@ -1,14 +1,14 @@
 import { canonicalJson, type LiveRecord, type PeerId } from "@arctic/core";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { validate } from "../base/schema.ts";
-import { type Change, winnerOf } from "./change.ts";
+import { type ItemChange, winnerOf } from "./change.ts";
 import { type InvalidItem, type Item, ItemCopy } from "./item-copy.ts";
 import { itemIdOf } from "./item-id.ts";
 import { ItemList } from "./item-list.ts";
 import { compareRanks, isDeletion, stampOf, timeOf, valueIn } from "./item-record.ts";
 
 /** One device's record of an item. */
-export interface Entry extends Change {
+export interface Entry extends ItemChange {
   readonly id: string;
   readonly by: string;
   readonly record: LiveRecord;

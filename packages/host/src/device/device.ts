@@ -1,3 +1,5 @@
+/** Joins the engine, the transport and the store of one member, and provides the methods that nodes and teams share. */
+
 import { type ClusterNode, type Crypto, isId, type Notice, type PeerId, type SignedRecord } from "@arctic/core";
 import type { SignatureChecks } from "@arctic/core/host";
 import { beginSyncCheck } from "@arctic/core/internal/fleet";

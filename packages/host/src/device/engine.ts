@@ -1,3 +1,5 @@
+/** Drives core's node for an application: feeds it, redials its members, and hands over its last writes. */
+
 import {
   base64urlFromBytes,
   type ClusterNode,

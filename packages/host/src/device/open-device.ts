@@ -1,3 +1,5 @@
+/** Opens a store, and founds, joins or resumes its cluster. */
+
 import type { Crypto, Millis } from "@arctic/core";
 import { SignatureChecks } from "@arctic/core/host";
 import { clock } from "../base/clock.ts";

@@ -1,3 +1,5 @@
+/** Builds the object that `openNode` returns, with a property for each kind and each collection of shared values. */
+
 import { withPresence } from "@arctic/core/internal/fleet";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { clock } from "../base/clock.ts";

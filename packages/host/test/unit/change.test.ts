@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { type Change, stampAfter, winnerOf } from "../../src/collections/change.ts";
+import { type ItemChange, stampAfter, winnerOf } from "../../src/collections/change.ts";
 
 /** Returns a change made by a device that has seen the `known` changes and whose clock reads `now`. */
-function change(device: string, now: number, ...known: Change[]): Change {
+function change(device: string, now: number, ...known: ItemChange[]): ItemChange {
   return { ...stampAfter(known, now), device, version: now };
 }
 
@@ -31,7 +31,7 @@ describe("the winner among changes", () => {
     const step = fc.record({ now: fc.integer({ min: 0, max: 20 }), knows: fc.array(fc.nat(), { maxLength: 2 }) });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
-        const pastByChange = new Map<Change, readonly Change[]>();
+        const pastByChange = new Map<ItemChange, readonly ItemChange[]>();
         for (const [index, { now, knows }] of steps.entries()) {
           const known = knows.flatMap((at) => [...pastByChange.keys()][at % index] ?? []);
           const past = new Set(known.flatMap((one) => [one, ...(pastByChange.get(one) ?? [])]));

@@ -1,3 +1,5 @@
+/** Builds the object that `openTeam` returns, with its members and a property for each collection. */
+
 import type { KindDefinition, LiveRecord } from "@arctic/core";
 import type { HideableMethod } from "@arctic/host/internal";
 import {

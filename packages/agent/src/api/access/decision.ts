@@ -1,4 +1,4 @@
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import {
   type Crypto,
   checkRecordShape,
@@ -15,7 +15,7 @@ import type { Clock } from "../../base/host/clock.ts";
 import { STAND_IN_CANNOT_DECIDE } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RequestHeaders } from "../http/message.ts";
-import { throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/refusals.ts";
 import type { Caller } from "./token.ts";
 
 /** The header that carries an operator's signed decision: the record's JSON as base64url. Commas separate several. */
@@ -41,19 +41,19 @@ interface DecisionRequest {
   readonly headers: RequestHeaders;
 }
 
-/** Returns the caller's own decision in the request, if any. Throws Problem if it is malformed or does not fit the request. */
+/** Returns the caller's own decision in the request, if any. Throws Refusal if it is malformed or does not fit the request. */
 export function decisionIn(
   { peer, caller, headers }: DecisionRequest,
   { kind, id, position = 0 }: Pick<WantedDecision, "kind" | "id" | "position">,
 ): SignedRecord | undefined {
-  if (caller?.hasStandIn === true) throw new Problem("FORBIDDEN", STAND_IN_CANNOT_DECIDE);
+  if (caller?.hasStandIn === true) throw new Refusal("FORBIDDEN", STAND_IN_CANNOT_DECIDE);
   const text = headers.get(DECISION_HEADER)?.split(",")[position];
   if (text === undefined) return undefined;
   const record = recordFrom(text);
   if (record.kind !== kind || (id !== undefined && subjectOf(record.id) !== id))
-    throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not the ${kind}${id === undefined ? "" : ` of ${id}`}`);
+    throw new Refusal("INVALID_REQUEST", `X-Arctic-Decision: not the ${kind}${id === undefined ? "" : ` of ${id}`}`);
   if (isSignedByCaller(peer, caller, record)) return record;
-  throw new Problem("FORBIDDEN", "X-Arctic-Decision: the caller did not sign this decision");
+  throw new Refusal("FORBIDDEN", "X-Arctic-Decision: the caller did not sign this decision");
 }
 
 /** Like {@link decisionIn}, for the policy records in the body of a change set. */
@@ -62,13 +62,13 @@ export function decisionsInBody(
   caller: Caller | undefined,
   values: readonly unknown[] | undefined,
 ): SignedRecord[] | undefined {
-  if (caller?.hasStandIn === true) throw new Problem("FORBIDDEN", STAND_IN_CANNOT_DECIDE);
+  if (caller?.hasStandIn === true) throw new Refusal("FORBIDDEN", STAND_IN_CANNOT_DECIDE);
   return values?.map((value, at) => {
     const checked = checkRecordShape(value);
     if (!checked.ok || checked.value.kind !== "policy")
-      throw new Problem("INVALID_REQUEST", `body.records.${at}: not a signed policy record`);
+      throw new Refusal("INVALID_REQUEST", `body.records.${at}: not a signed policy record`);
     if (isSignedByCaller(peer, caller, checked.value)) return checked.value;
-    throw new Problem("FORBIDDEN", `body.records.${at}: the caller did not sign this decision`);
+    throw new Refusal("FORBIDDEN", `body.records.${at}: the caller did not sign this decision`);
   });
 }
 
@@ -85,12 +85,12 @@ function recordFrom(text: string): SignedRecord {
   } catch {
     // Reported below.
   }
-  throw new Problem("INVALID_REQUEST", "X-Arctic-Decision: not a signed record as base64url of its JSON");
+  throw new Refusal("INVALID_REQUEST", "X-Arctic-Decision: not a signed record as base64url of its JSON");
 }
 
 /**
  * Returns the caller's decision. The request carries it, or this peer signs it with the secret that the caller gave it.
- * Throws Problem if there is no decision, or if it does not fit the request.
+ * Throws Refusal if there is no decision, or if it does not fit the request.
  */
 export function decisionOf(signer: Signer, request: DecisionRequest, wanted: WantedDecision): SignedRecord {
   const attached = decisionIn(request, wanted);
@@ -102,7 +102,7 @@ export function decisionOf(signer: Signer, request: DecisionRequest, wanted: Wan
   const after = isId("cli", ended) ? peer.node.cluster.decidedUntil(ended) : undefined;
   const by = deciderOf(signer, peer, caller);
   if (by !== undefined) return sign({ ...by, after });
-  throw new Problem("SIGNATURE_NEEDED", SIGN_ELSEWHERE, {
+  throw new Refusal("SIGNATURE_NEEDED", SIGN_ELSEWHERE, {
     kind,
     ...(id === undefined ? {} : { id }),
     ...(after === undefined ? {} : { after: rfc3339FromMs(after) }),
@@ -125,7 +125,7 @@ export function deciderOf({ crypto, clock }: Signer, peer: LocalPeer, caller: Ca
   return operator && { crypto, operator, customerId: peer.node.cluster.license.customer_id, now: clock.now(), batch };
 }
 
-/** Stores the decisions and sends them to the cluster. Throws Problem and StoreError. */
+/** Stores the decisions and sends them to the cluster. Throws Refusal and StoreError. */
 export function applyDecisions(peer: LocalPeer, ...records: readonly SignedRecord[]): void {
   throwIfRejected(peer.feed({ type: "decide", records }));
 }

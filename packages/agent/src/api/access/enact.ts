@@ -1,5 +1,5 @@
 import { type SigningFacts, type Statement, signStatement, withKnowledge } from "@arctic/client/signing";
-import { isRecordOf, knowledgeFor, Problem } from "@arctic/controlplane/agent";
+import { isRecordOf, knowledgeFor, Refusal } from "@arctic/controlplane/agent";
 import { type Decider, rfc3339FromMs, type SignedRecord } from "@arctic/core";
 import { policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
 import { signsRemovals } from "../../compat/old-callers.ts";
@@ -13,8 +13,8 @@ export interface Signing {
 }
 
 /**
- * Puts a subject's new value into force, or deletes the subject if `value` is undefined. Throws Problem if the caller
- * must sign first; the Problem's details describe the statement to sign.
+ * Puts a subject's new value into force, or deletes the subject if `value` is undefined. Throws Refusal if the caller
+ * must sign first; the Refusal's details describe the statement to sign.
  */
 export function enact(call: Signing, subject: Subject, value: object | undefined): void {
   enactAll(call, [{ subject, value }]);
@@ -53,10 +53,10 @@ function signedAll(call: Signing, requested: readonly Statement[], facts: Signin
 
   const firstRecord = decide(first);
   if (requested.length === 1 && first.notes === undefined && policySubjectOf(firstRecord.id) !== first.subject)
-    throw new Problem("INVALID_REQUEST", `X-Arctic-Decision: not a policy record about ${first.subject}`);
+    throw new Refusal("INVALID_REQUEST", `X-Arctic-Decision: not a policy record about ${first.subject}`);
   const withRemovals = signsRemovals(firstRecord);
   if (!withRemovals && policy.needsBasis(first.value))
-    throw new Problem(
+    throw new Refusal(
       "KEY_REVOKED",
       `the key of ${first.subject} was revoked, and this API client is too old to reinstate it: upgrade the client, or give the device a new key`,
     );
@@ -66,11 +66,11 @@ function signedAll(call: Signing, requested: readonly Statement[], facts: Signin
     try {
       record = records.length === 0 ? firstRecord : decide(statement);
     } catch (error) {
-      if (statement.is_for_later && error instanceof Problem && error.code === "SIGNATURE_NEEDED") break;
+      if (statement.is_for_later && error instanceof Refusal && error.code === "SIGNATURE_NEEDED") break;
       throw error;
     }
     if (!isRecordOf(call.peer(), record, statement, records))
-      throw new Problem("SIGNATURE_NEEDED", `${statement.subject} has changed in the meantime: sign it again`, details);
+      throw new Refusal("SIGNATURE_NEEDED", `${statement.subject} has changed in the meantime: sign it again`, details);
     records.push(record);
   }
   return records;

@@ -1,6 +1,6 @@
 import * as nodeCrypto from "node:crypto";
 import { batchFrom } from "@arctic/controlplane";
-import { isSharedTicket, Problem } from "@arctic/controlplane/agent";
+import { isSharedTicket, Refusal } from "@arctic/controlplane/agent";
 import {
   type ClientId,
   type ClientKey,
@@ -64,7 +64,7 @@ export class TokenVerifier {
 
   /**
    * Returns the caller that a token currently represents. Tokens of a revoked client or a replaced key fail at once.
-   * Throws Problem.
+   * Throws Refusal.
    */
   async verify({ node }: LocalPeer, token: string, now: Millis): Promise<Caller> {
     const { clients } = node.cluster;
@@ -96,7 +96,7 @@ export class TokenVerifier {
     };
   }
 
-  /** Finds the key of a client that has a stand-in. Throws Problem with details that tell the client what to send. */
+  /** Finds the key of a client that has a stand-in. Throws Refusal with details that tell the client what to send. */
   #oldSignIn(node: ClusterNode, token: string, keyId: OperatorKeyId | undefined): SignIn | undefined {
     if (keyId === undefined) return undefined;
     const claims = unverifiedClaimsOf(token);
@@ -114,7 +114,7 @@ export class TokenVerifier {
 
 function validKey(clients: Clients, key: ClientKey | undefined, now: Millis): ClientKey {
   if (key === undefined || isSharedTicket(clients.get(key.clientId)))
-    throw unauthorized("this peer does not know its signer as a credential of this cluster");
+    throw unauthorized("its signer is not a known credential of this cluster");
   if (now < key.opensUntil) return key;
   const { ended } = clients.get(key.clientId) ?? {};
   throw unauthorized(
@@ -124,8 +124,8 @@ function validKey(clients: Clients, key: ClientKey | undefined, now: Millis): Cl
   );
 }
 
-function expired(): Problem {
-  return new Problem(
+function expired(): Refusal {
+  return new Refusal(
     "TOKEN_EXPIRED",
     "the token has expired: request a new one. If it is new, the clocks of its signer and of this peer differ",
   );
@@ -167,7 +167,7 @@ async function claimsOf(token: string, key: ClientKey, issuer: ClientId, now: Mi
     checkLifetime(payload, now);
     return payload;
   } catch (error) {
-    if (error instanceof Problem) throw error;
+    if (error instanceof Refusal) throw error;
     if (error instanceof errors.JWTExpired) throw expired();
     if (error instanceof errors.JWTClaimValidationFailed)
       throw unauthorized(`its claim ${error.claim} is not valid here`);
@@ -175,19 +175,19 @@ async function claimsOf(token: string, key: ClientKey, issuer: ClientId, now: Mi
   }
 }
 
-/** Throws Problem if the token is valid for more than an hour or was issued in the future. */
+/** Throws Refusal if the token is valid for more than an hour or was issued in the future. */
 function checkLifetime(payload: JWTPayload, now: Millis): void {
   const { iat = 0, exp = 0 } = payload;
   if (exp - iat > TOKEN_TTL_SECONDS) throw unauthorized("it is valid for more than an hour");
   if (iat > now / 1000 + AHEAD_TOLERANCE_SECONDS)
-    throw new Problem(
+    throw new Refusal(
       "TOKEN_EXPIRED",
       "the token is from the future: the clock of its signer or of this peer is wrong",
     );
 }
 
-function unauthorized(reason: string, details?: object): Problem {
-  return new Problem("UNAUTHORIZED", `the token is not accepted: ${reason}`, details);
+function unauthorized(reason: string, details?: object): Refusal {
+  return new Refusal("UNAUTHORIZED", `the token is not accepted: ${reason}`, details);
 }
 
 export function callerName(caller: Caller | undefined): string {

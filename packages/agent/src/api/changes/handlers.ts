@@ -15,7 +15,7 @@ import {
 import type { PeerId, SignedRecord } from "@arctic/core";
 import { decisionsInBody } from "../access/decision.ts";
 import { checkLicense } from "../access/license-state.ts";
-import { throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/refusals.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { announcementsFor, planChanges } from "./plan.ts";
 import { signedSetOf } from "./signed-set.ts";
@@ -36,7 +36,7 @@ export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> 
   },
 };
 
-/** Runs every check that does not depend on signatures. Throws Problem. */
+/** Runs every check that does not depend on signatures. Throws Refusal. */
 function validated(
   call: Call<"applyChanges"> | Call<"checkChanges">,
   joining: readonly PeerId[] | undefined,

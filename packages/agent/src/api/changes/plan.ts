@@ -1,7 +1,7 @@
 /** Gathers what the validation of a change set needs from a request. Every write of the policy's items starts here. */
 
 import type { PolicyChange } from "@arctic/client/schema";
-import { type ChangePlan, type Requested, type Scene, validateChanges } from "@arctic/controlplane/agent";
+import { type ChangePlan, type ChangeScene, type Requested, validateChanges } from "@arctic/controlplane/agent";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { deviceVersionsIn } from "@arctic/core/access";
 import { DELEGATION, isResumingBatch } from "@arctic/core/internal";
@@ -17,12 +17,15 @@ interface Extras {
   readonly signed?: () => readonly SignedRecord[];
 }
 
-/** Throws Problem for the first change that cannot be stored. */
+/** Throws Refusal for the first change that cannot be stored. */
 export function planChanges(call: Request, changes: readonly Requested[], extras: Extras = {}): ChangePlan {
   return validateChanges(sceneOf(call, extras), changes);
 }
 
-function sceneOf({ peer: getPeer, context, caller }: Request, { joining = [], signed = () => [] }: Extras): Scene {
+function sceneOf(
+  { peer: getPeer, context, caller }: Request,
+  { joining = [], signed = () => [] }: Extras,
+): ChangeScene {
   const peer = getPeer();
   let invited: ReadonlySet<string> | undefined;
   return {

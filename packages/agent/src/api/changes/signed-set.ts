@@ -1,14 +1,14 @@
 /** Finds the records that a change set needs, and obtains them from the caller. */
 
 import { signSet } from "@arctic/client/internal";
-import { firstMismatch, Problem, type Unsigned } from "@arctic/controlplane/agent";
+import { firstMismatch, Refusal, type Unsigned } from "@arctic/controlplane/agent";
 import { rfc3339FromMs, type SignedRecord } from "@arctic/core";
 import { deciderOf, SIGN_ELSEWHERE } from "../access/decision.ts";
 import type { Call } from "../resources/context.ts";
 
 /**
  * Returns the set's records. The request carries them, or this peer signs them with the secret that the caller gave it.
- * Throws Problem if the caller must sign first, or again; the Problem's details have the facts for that.
+ * Throws Refusal if the caller must sign first, or again; the Refusal's details have the facts for that.
  */
 export function signedSetOf(
   call: Pick<Call<"applyChanges">, "peer" | "context" | "caller">,
@@ -20,10 +20,10 @@ export function signedSetOf(
   const details = { after: rfc3339FromMs(after), facts_by_change: factsByChange };
   if (attached === undefined) {
     const by = deciderOf(call.context, peer, call.caller);
-    if (by === undefined) throw new Problem("SIGNATURE_NEEDED", SIGN_ELSEWHERE, details);
+    if (by === undefined) throw new Refusal("SIGNATURE_NEEDED", SIGN_ELSEWHERE, details);
     return signSet({ ...by, after }, groups);
   }
   const changed = firstMismatch(peer, groups, attached);
   if (changed === undefined) return attached;
-  throw new Problem("SIGNATURE_NEEDED", `${changed} has changed in the meantime: sign the set again`, details);
+  throw new Refusal("SIGNATURE_NEEDED", `${changed} has changed in the meantime: sign the set again`, details);
 }

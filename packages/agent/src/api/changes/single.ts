@@ -9,7 +9,7 @@ import { planChanges } from "./plan.ts";
 
 type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller" | "conditions" | "attachedDecision" | "decide">;
 
-/** Validates and stores one change. Throws Problem if the change is refused, or if the caller must sign it first. */
+/** Validates and stores one change. Throws Refusal if the change is refused, or if the caller must sign it first. */
 export function enactChange(call: Request, change: PolicyChange): void {
   const requested: Requested = { ...change, conditions: call.conditions };
   // The second record of a device may be its suspension.

@@ -1,10 +1,10 @@
 import type { ServerResponse } from "node:http";
 import type { ClusterEvent } from "@arctic/client/schema";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { includesScope, type Scope } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Caller, TokenVerifier } from "../access/token.ts";
-import { problemFromError } from "../http/problem.ts";
+import { refusalFromError } from "../http/refusals.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { EventPublisher } from "./event-publisher.ts";
 
@@ -30,10 +30,10 @@ export class EventStreams {
   readonly #publisher = new EventPublisher();
   #open = 0;
 
-  /** Writes events to the response until the reader leaves or the stream ends. Throws Problem if too many streams are open. */
+  /** Writes events to the response until the reader leaves or the stream ends. Throws Refusal if too many streams are open. */
   open(reader: EventReader, response: ServerResponse): void {
     if (this.#open >= MAX_STREAMS)
-      throw new Problem("RATE_LIMITED", `${MAX_STREAMS} event streams are already open here: close one`);
+      throw new Refusal("RATE_LIMITED", `${MAX_STREAMS} event streams are already open here: close one`);
     const { method, socket } = response.req;
     response.writeHead(200, HEADERS);
     // The reader may have left while its token was checked.
@@ -89,15 +89,15 @@ export class EventStreams {
 }
 
 /** Returns the reason why a reader's token is no longer accepted, or `undefined` if it is still valid. */
-async function refusalOf({ peer, bearer, tokens, context }: EventReader): Promise<Problem | undefined> {
+async function refusalOf({ peer, bearer, tokens, context }: EventReader): Promise<Refusal | undefined> {
   if (bearer === undefined) return undefined;
   try {
     const caller = await tokens.verify(peer, bearer, context.clock.now());
     return includesScope(caller.scopes, "peers.read")
       ? undefined
-      : new Problem("FORBIDDEN", "the credential no longer has the scope peers.read");
+      : new Refusal("FORBIDDEN", "the credential no longer has the scope peers.read");
   } catch (error) {
-    return problemFromError(error) ?? new Problem("INTERNAL", "the token could not be checked");
+    return refusalFromError(error) ?? new Refusal("INTERNAL", "the token could not be checked");
   }
 }
 

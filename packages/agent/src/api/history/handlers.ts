@@ -1,5 +1,5 @@
 import type { History } from "@arctic/client/schema";
-import { ENROLMENT_TYPES, Problem, SCOPE_BY_TYPE } from "@arctic/controlplane/agent";
+import { ENROLMENT_TYPES, Refusal, SCOPE_BY_TYPE } from "@arctic/controlplane/agent";
 import { includesScope, isId, type PeerId, rfc3339FromMs } from "@arctic/core";
 import { messageOf } from "../../base/host/log.ts";
 import type { HistoryStore, Position } from "../../storage/history/history-store.ts";
@@ -17,7 +17,7 @@ export const historyHandlers: Pick<Handlers, "getHistory"> = {
     try {
       return reply(pageBefore(call, cursor?.before));
     } catch (error) {
-      throw new Problem("CONFLICT", `this peer cannot read its history (${messageOf(error)}): ask another peer`);
+      throw new Refusal("CONFLICT", `this peer cannot read its history (${messageOf(error)}): ask another peer`);
     }
   },
 };
@@ -58,6 +58,6 @@ function cursorFrom(text: string | undefined): { before: Position; peer: PeerId 
   if (text === undefined) return undefined;
   const [, at, sequence, peer] = /^(\d{1,15})-(\d{1,15})(?:-(.+))?$/.exec(text) ?? [];
   if (at === undefined || (peer !== undefined && !isId("peer", peer)))
-    throw new Problem("INVALID_REQUEST", "query.cursor: not the next_cursor of a previous page");
+    throw new Refusal("INVALID_REQUEST", "query.cursor: not the next_cursor of a previous page");
   return { before: [Number(at), Number(sequence)], peer: peer as PeerId | undefined };
 }

@@ -1,5 +1,5 @@
 import type { ServerResponse } from "node:http";
-import type { Problem } from "@arctic/controlplane/agent";
+import type { Refusal } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 /** A request's headers, by their lower-case names. */
 export interface RequestHeaders {
@@ -29,7 +29,7 @@ export function jsonAnswer(status: number, body?: unknown): Answer {
   return { status, body: status === 204 ? "" : JSON.stringify(body), contentType: JSON_TYPE };
 }
 
-export function answerFromProblem(problem: Problem): Answer {
+export function answerFromProblem(problem: Refusal): Answer {
   const answer = jsonAnswer(problem.status, problem.toBody());
   return problem.status === 401 ? { ...answer, headers: { "www-authenticate": "Bearer" } } : answer;
 }

@@ -1,4 +1,4 @@
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 
 const MAX_PAGE = 1000;
 
@@ -7,7 +7,7 @@ interface PageQuery {
   readonly cursor?: string | undefined;
 }
 
-/** Returns a page of a list that is sorted by `keyOf`. The cursor is the last key of the previous page. Throws Problem. */
+/** Returns a page of a list that is sorted by `keyOf`. The cursor is the last key of the previous page. Throws Refusal. */
 export function pageOf<T>(items: readonly T[], keyOf: (item: T) => string, query: PageQuery) {
   const after = query.cursor === undefined ? undefined : keyFromCursor(query.cursor);
   const rest = after === undefined ? items : items.filter((item) => keyOf(item) > after);
@@ -24,7 +24,7 @@ function cursorFromKey(key: string): string {
 function keyFromCursor(cursor: string): string {
   const key = Buffer.from(cursor, "base64url").toString("utf8");
   if (key === "" || cursorFromKey(key) !== cursor) {
-    throw new Problem("INVALID_REQUEST", "query.cursor: not the next_cursor of a previous page");
+    throw new Refusal("INVALID_REQUEST", "query.cursor: not the next_cursor of a previous page");
   }
   return key;
 }

@@ -1,13 +1,13 @@
 /** Moves this peer into an older cluster, and admits the peers of a younger cluster. */
 import type { MemberAddress, MergeFacts } from "@arctic/client/schema";
 import { batchFrom } from "@arctic/controlplane";
-import { issuedFileOf, Problem, parseHostPort } from "@arctic/controlplane/agent";
+import { issuedFileOf, parseHostPort, Refusal } from "@arctic/controlplane/agent";
 import type { License } from "@arctic/core";
 import { admitPeer, bytesFromBase64url, type SignedRecord, ulidOf } from "@arctic/core";
 import { policySubjectOf } from "@arctic/core/access";
 import { ENROLMENTS, isSignedWith, withKept } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { problemFromRejection, throwIfRejected } from "../http/problem.ts";
+import { refusalFromRejection, throwIfRejected } from "../http/refusals.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { licenseRootOf } from "../tickets/hosts.ts";
 
@@ -18,7 +18,7 @@ export const mergeHandlers: Pick<Handlers, "getMergeFacts" | "createAdmission" |
     const { peer_id } = call.body;
     const admission = call.decide({ kind: "admission", id: peer_id, sign: (by) => admitPeer(by, peer_id) });
     const checked = cluster.recordsFor(admission);
-    if (!checked.ok) throw problemFromRejection(checked.rejection);
+    if (!checked.ok) throw refusalFromRejection(checked.rejection);
     const records = checked.value as unknown as Record<string, unknown>[];
     return reply({ cluster_id: cluster.id, records, policy_records: registry.live("policy").length }, { peer_id });
   },
@@ -28,7 +28,7 @@ export const mergeHandlers: Pick<Handlers, "getMergeFacts" | "createAdmission" |
     const { cluster_id: cluster, address, policy_records, followed_by } = call.body;
     const own = peer.node.cluster.id;
     if (ulidOf(cluster) >= ulidOf(own))
-      throw new Problem("CONFLICT", `${cluster} is not older than this peer's cluster ${own}: move its hosts instead`);
+      throw new Refusal("CONFLICT", `${cluster} is not older than this peer's cluster ${own}: move its hosts instead`);
     const records = call.body.records as unknown as SignedRecord[];
     const transfer = transferOf(call);
     withdrawInterrupted(peer);
@@ -56,14 +56,14 @@ export const mergeHandlers: Pick<Handlers, "getMergeFacts" | "createAdmission" |
   },
 };
 
-/** Empties the records of people whose sign-in has ended. In another cluster, nothing would show that. Throws Problem. */
+/** Empties the records of people whose sign-in has ended. In another cluster, nothing would show that. Throws Refusal. */
 function withdrawInterrupted(peer: LocalPeer): void {
   const own = peer.node.registry.live(ENROLMENTS).filter(({ owner }) => owner === peer.identity.peerId);
   for (const { id } of own.filter((record) => peer.policy.isInterrupted(record)))
     throwIfRejected(peer.write(ENROLMENTS, id, {}).rejection);
 }
 
-/** Throws Problem unless the root of this peer's license has released this peer to that cluster. */
+/** Throws Refusal unless the root of this peer's license has released this peer to that cluster. */
 function transferOf({
   peer,
   context,
@@ -74,7 +74,7 @@ function transferOf({
   const isForThisMove = transfer.peer_id === peer().identity.peerId && transfer.cluster_id === cluster_id;
   if (isForThisMove && isSignedWith(context.crypto, "license-transfer", licenseRootOf(peer()).public_key, transfer))
     return { license: transfer.license as License, root: transfer.root };
-  throw new Problem(
+  throw new Refusal(
     "LICENSE_MISMATCH",
     "body.transfer: the key of this peer's license has not signed it for this move",
   );

@@ -1,6 +1,6 @@
 /** Answers `arctic flows` for this gateway. The data plane searches its log, and the agent translates names and addresses. */
 import type { FlowFilter, FlowLog, LoggedFlow } from "@arctic/client/schema";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { rfc3339FromMs } from "@arctic/core";
 import { ICMPV6, isWholeProtocol, PROTOCOLS, parsePorts, readPortList, readSelector } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
@@ -89,9 +89,9 @@ function periodOf({ since, until }: FlowFilter): Pick<FlowQuery, "since" | "unti
   return { since: msOf(since), until: msOf(until) };
 }
 
-function invalid(field: string, message: string): Problem {
+function invalid(field: string, message: string): Refusal {
   const path = `query.${field}`;
-  return new Problem("INVALID_REQUEST", `${path}: ${message}`, { issues: [{ path, message }] });
+  return new Refusal("INVALID_REQUEST", `${path}: ${message}`, { issues: [{ path, message }] });
 }
 
 function flowOf(book: AddressBook, record: FlowRecord): LoggedFlow {

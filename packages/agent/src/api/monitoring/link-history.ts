@@ -1,4 +1,4 @@
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { rfc3339FromMs } from "@arctic/core";
 import { messageOf } from "../../base/host/log.ts";
 import { DAY_MS } from "../../monitoring/link-history/measurements.ts";
@@ -11,13 +11,13 @@ export const linkHistoryHandlers: Pick<Handlers, "getLinkHistory"> = {
     const since = query.since === undefined ? until - DAY_MS : Date.parse(query.since);
     if (since > until) {
       const end = `${until === now ? "this peer's current time" : "until"}, ${rfc3339FromMs(until)}`;
-      throw new Problem("INVALID_REQUEST", `query.since: ${query.since} is after ${end}: choose an earlier start`);
+      throw new Refusal("INVALID_REQUEST", `query.since: ${query.since} is after ${end}: choose an earlier start`);
     }
     const selection = { peerId: query.peer_id, uplink: query.uplink, withPoints: query.points === "true" };
     try {
       return reply(context.linkHistory.query({ since, until, ...selection }));
     } catch (error) {
-      throw new Problem("CONFLICT", `the link history of this host cannot be read: ${messageOf(error)}`);
+      throw new Refusal("CONFLICT", `the link history of this host cannot be read: ${messageOf(error)}`);
     }
   },
 };

@@ -1,13 +1,13 @@
 /** Queries the data plane's traffic meter, and interprets the fields of its replies. */
 
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { formatPorts, hasPorts, ICMPV6, PROTOCOLS } from "@arctic/core/access";
 import type { DataplaneClient, FlowSide } from "@arctic/dataplane";
 import { isUnknownCall } from "../../compat/dataplane.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
 
-/** Throws Problem if the data plane does not run, or is too old to measure traffic. */
+/** Throws Refusal if the data plane does not run, or is too old to measure traffic. */
 export async function askMeter<T>(context: ApiContext, ask: (dataplane: DataplaneClient) => Promise<T>): Promise<T> {
   const answer = await askDataplane({ context }, (dataplane) =>
     ask(dataplane).catch((error: unknown) => {
@@ -16,7 +16,7 @@ export async function askMeter<T>(context: ApiContext, ask: (dataplane: Dataplan
     }),
   );
   if (answer !== undefined) return answer;
-  throw new Problem("CONFLICT", "the data plane is older than the agent: upgrade and restart arctic-dataplane");
+  throw new Refusal("CONFLICT", "the data plane is older than the agent: upgrade and restart arctic-dataplane");
 }
 
 export const hasLocalClient = (side: FlowSide): boolean => side === "entry" || side === "both";

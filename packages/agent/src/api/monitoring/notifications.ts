@@ -1,4 +1,4 @@
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { faultText } from "@arctic/core/faults";
 import type { NotifierSource } from "../../monitoring/notifications/notifier.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -17,7 +17,7 @@ export const notificationHandlers: Pick<Handlers, "testWebhook"> = {
     const name = peer().nameOf(peer_id);
     const outcome = await context.notifier.test();
     if (outcome === undefined)
-      throw new Problem(
+      throw new Refusal(
         "CONFLICT",
         `${name || peer_id} has no webhook: set webhook_url in its agent.yaml and reload its agent, or choose another peer with --peer`,
       );

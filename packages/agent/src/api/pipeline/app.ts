@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { OPERATIONS, TOKEN_PATH } from "@arctic/client/schema";
 import { createRequestId } from "@arctic/client/signing";
-import { Problem, servesDashboard } from "@arctic/controlplane/agent";
+import { Refusal, servesDashboard } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 import { AGENT_VERSION } from "../../base/host/version.ts";
 import type { StaticFile } from "../../base/transport/static-files.ts";
@@ -11,7 +11,7 @@ import { TokenVerifier } from "../access/token.ts";
 import { EventStreams } from "../events/event-streams.ts";
 import { withEtagHeader } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, JSON_TYPE, writeAnswer } from "../http/message.ts";
-import { problemFromError } from "../http/problem.ts";
+import { refusalFromError } from "../http/refusals.ts";
 import { answerHandshakes } from "../policy/device-handshakes.ts";
 import { answerForwarded } from "../relaying/forwarding.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
@@ -60,7 +60,7 @@ export function createApi(context: ApiContext): Api {
       }
       const page = pages.get(`${method} ${path}`);
       if (page !== undefined) return await page(incoming);
-      throw new Problem("NOT_FOUND", `there is no ${method} ${path}`);
+      throw new Refusal("NOT_FOUND", `there is no ${method} ${path}`);
     } catch (error) {
       return answerFromProblem(problemOf(context, error, method, route));
     }
@@ -90,12 +90,12 @@ export function createApi(context: ApiContext): Api {
 /** RFC 8414's path for the discovery document. OpenID Connect uses a different path. */
 const OAUTH_METADATA_PATH = "/.well-known/oauth-authorization-server";
 
-/** Turns an error into a Problem that the caller may see. The details of a bug go to the log. */
-function problemOf(context: ApiContext, error: unknown, method: string, route: Route | undefined): Problem {
-  const problem = problemFromError(error);
+/** Turns an error into a Refusal that the caller may see. The details of a bug go to the log. */
+function problemOf(context: ApiContext, error: unknown, method: string, route: Route | undefined): Refusal {
+  const problem = refusalFromError(error);
   if (problem !== undefined) return problem;
   context.log.error("api.failed", { method, path: route?.operation.path, reason: String(error) });
-  return new Problem("INTERNAL", "the request failed because of a bug in the agent; see its log for details");
+  return new Refusal("INTERNAL", "the request failed because of a bug in the agent; see its log for details");
 }
 
 /** Operations that return a single resource with an entity tag. */
@@ -121,11 +121,11 @@ const WITHOUT_TOKEN: ReadonlySet<string> = new Set(["bootstrap", "redeemTicket",
 
 const MAX_SHORT_BODY_BYTES = 32 * 1024;
 
-/** Limits the body of a request that needs no token, so that parsing it costs little. `readBody` throws Problem beyond that. */
+/** Limits the body of a request that needs no token, so that parsing it costs little. `readBody` throws Refusal beyond that. */
 function withShortBody(incoming: IncomingRequest): IncomingRequest {
   const readBody = async () => {
     const bytes = await incoming.readBody();
-    if (bytes.length > MAX_SHORT_BODY_BYTES) throw new Problem("TOO_LARGE", "the body is larger than 32 KiB");
+    if (bytes.length > MAX_SHORT_BODY_BYTES) throw new Refusal("TOO_LARGE", "the body is larger than 32 KiB");
     return bytes;
   };
   return { ...incoming, readBody };
@@ -147,7 +147,7 @@ function extraPages(state: ApiState): ReadonlyMap<string, Page> {
   const { context } = state;
   let openApiText: string | undefined;
   const session: Page = (incoming) => {
-    if (!hasDashboard(context)) throw new Problem("NOT_FOUND", "this peer's dashboard is off");
+    if (!hasDashboard(context)) throw new Refusal("NOT_FOUND", "this peer's dashboard is off");
     return answerSession(state, withShortBody(incoming));
   };
   return new Map<string, Page>([
@@ -169,7 +169,7 @@ async function answerToken({ context, tokens, refusals }: ApiState, incoming: In
   checkBrowserSafety(context, incoming);
   checkInternal(context, incoming, undefined, refusals);
   const { headers, origin } = incoming;
-  if (origin.type === "relay") throw new Problem("FORBIDDEN", "tokens are not issued over a relay");
+  if (origin.type === "relay") throw new Refusal("FORBIDDEN", "tokens are not issued over a relay");
   const body = await withShortBody(incoming).readBody();
   return answerTokenRequest(
     context,

@@ -1,7 +1,7 @@
 import { timingSafeEqual } from "node:crypto";
 import type { Access, Operation, OperationName } from "@arctic/client/schema";
 import { hashSecret, requestDigest } from "@arctic/client/signing";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { includesScope, type PeerId, scopeName } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
@@ -28,7 +28,7 @@ export function credentialsFrom(headers: RequestHeaders): Credentials {
   return { bearer, recovery: headers.get("x-arctic-recovery") ?? undefined };
 }
 
-/** Returns the caller, or `undefined` if the request has no token. Throws Problem if the token is not valid. */
+/** Returns the caller, or `undefined` if the request has no token. Throws Refusal if the token is not valid. */
 export async function identifyCaller(
   context: ApiContext,
   peer: LocalPeer | undefined,
@@ -41,17 +41,17 @@ export async function identifyCaller(
   return tokens.verify(peer, credentials.bearer, context.clock.now());
 }
 
-/** Throws Problem if the caller does not have this access. */
+/** Throws Refusal if the caller does not have this access. */
 export function requireAccess(access: Access, caller: Caller | undefined): void {
   if (access === "public" || access === "own_rule") return;
   if (caller === undefined) {
-    throw new Problem(
+    throw new Refusal(
       "UNAUTHORIZED",
       "a token is needed: request one at POST /v1/oauth/token and send it as Authorization: Bearer",
     );
   }
   if (access === "any_token" || includesScope(caller.scopes, access)) return;
-  throw new Problem("FORBIDDEN", `the token does not have the scope ${scopeName(access)}`);
+  throw new Refusal("FORBIDDEN", `the token does not have the scope ${scopeName(access)}`);
 }
 
 /** The parts of a request that its caller signed. */
@@ -70,7 +70,7 @@ export interface PlaceOfRequest {
 
 /**
  * Checks that a token is valid for this request and this peer. A relayed request needs a token that was signed for that
- * request alone, so that the relaying member can neither change it nor forge another. Throws Problem.
+ * request alone, so that the relaying member can neither change it nor forge another. Throws Refusal.
  */
 export function checkBinding(
   caller: Caller | undefined,
@@ -81,13 +81,13 @@ export function checkBinding(
   if (caller === undefined || caller.type === "recovery") return;
   if (caller.request === undefined) {
     if (at.origin.type === "http") return;
-    throw new Problem("UNAUTHORIZED", "a relayed request needs a token that was signed for that request only");
+    throw new Refusal("UNAUTHORIZED", "a relayed request needs a token that was signed for that request only");
   }
   const { method, path, body } = parts;
   if (caller.request !== requestDigest(method, path, body))
-    throw new Problem("UNAUTHORIZED", "the token was signed for another request");
+    throw new Refusal("UNAUTHORIZED", "the token was signed for another request");
   if (!isForPeer(caller.peer, isAboutItself === true, at))
-    throw new Problem("UNAUTHORIZED", "the token was signed for another peer");
+    throw new Refusal("UNAUTHORIZED", "the token was signed for another peer");
 }
 
 /**
@@ -115,17 +115,17 @@ function recoveryCaller(context: ApiContext, token: string, origin: RequestOrigi
   return { type: "recovery", scopes: ["admin"], ...nothing };
 }
 
-/** Throws Problem if the token is not this host's recovery token, or if it was relayed. */
+/** Throws Refusal if the token is not this host's recovery token, or if it was relayed. */
 function checkRecoveryToken(
   context: ApiContext,
   token: string,
   origin: RequestOrigin,
   refusals: RefusalLog,
 ): asserts origin is Extract<RequestOrigin, { type: "http" }> {
-  if (origin.type === "relay") throw new Problem("UNAUTHORIZED", "a recovery token is not accepted over a relay");
+  if (origin.type === "relay") throw new Refusal("UNAUTHORIZED", "a recovery token is not accepted over a relay");
   if (!timingSafeEqual(hashSecret(token), context.recoveryHash)) {
     refusals.write("api.recovery_refused", origin.remoteAddress);
-    throw new Problem(
+    throw new Refusal(
       "UNAUTHORIZED",
       "the recovery token is not this peer's: read it again, because it changes whenever the agent starts",
     );
@@ -150,7 +150,7 @@ const ABOUT_THE_PEER: ReadonlySet<OperationName> = new Set(["getReport", "trace"
 /**
  * Refuses operators on a peer whose `api_access` is `internal`, before their tokens and bodies are read. Such a peer still
  * answers health, identity, invited hosts, `arctic cluster upgrade`, callers with the recovery token, and relayed
- * requests that only it can answer. `route` is absent for the token endpoint and metrics. Throws Problem.
+ * requests that only it can answer. `route` is absent for the token endpoint and metrics. Throws Refusal.
  */
 export function checkInternal(
   context: ApiContext,
@@ -164,7 +164,7 @@ export function checkInternal(
   if (isOnlyHere && origin.type === "relay") return;
   const { recovery } = credentialsFrom(headers);
   if (recovery === undefined)
-    throw new Problem(
+    throw new Refusal(
       "API_INTERNAL_ONLY",
       "this peer answers operators only through other peers: send the request to another peer",
     );

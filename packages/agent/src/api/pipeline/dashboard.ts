@@ -6,7 +6,7 @@ import {
   STREAM_TTL_SECONDS,
   signToken,
 } from "@arctic/client/signing";
-import { Problem, servesDashboard } from "@arctic/controlplane/agent";
+import { Refusal, servesDashboard } from "@arctic/controlplane/agent";
 import { rfc3339FromMs } from "@arctic/core";
 import type { DashboardSession } from "../access/dashboard-sessions.ts";
 import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
@@ -30,7 +30,7 @@ const NO_BYTES = new Uint8Array();
 
 type DashboardState = AuthState & { readonly context: ApiContext };
 
-/** Signs a browser's request. Returns other requests unchanged. Throws Problem if nobody is signed in. */
+/** Signs a browser's request. Returns other requests unchanged. Throws Refusal if nobody is signed in. */
 export async function signedForBrowser(
   state: DashboardState,
   incoming: IncomingRequest,
@@ -70,7 +70,7 @@ export async function signedForBrowser(
 
 /** `GET`, `POST` and `DELETE /v1/dashboard/session`: read the session, sign in by a link's code, and sign out. */
 export async function answerSession({ context }: DashboardState, incoming: IncomingRequest): Promise<Answer> {
-  if (!isFromDashboard(incoming)) throw new Problem("FORBIDDEN", "only the dashboard's own page can use this");
+  if (!isFromDashboard(incoming)) throw new Refusal("FORBIDDEN", "only the dashboard's own page can use this");
   const { headers, method } = incoming;
   const now = context.clock.now();
   if (method === "GET") return jsonAnswer(200, sessionReply(context, sessionOf(context, headers)));
@@ -82,17 +82,17 @@ export async function answerSession({ context }: DashboardState, incoming: Incom
   const parsed = signInSchema.safeParse(jsonFrom(await incoming.readBody()));
   const session = parsed.success ? context.dashboard.signIn(parsed.data.code, now) : undefined;
   if (session === undefined)
-    throw new Problem("UNAUTHORIZED", "this link was already used or has expired: run arctic dashboard for a new one");
+    throw new Refusal("UNAUTHORIZED", "this link was already used or has expired: run arctic dashboard for a new one");
   return { ...jsonAnswer(204), headers: { "set-cookie": cookieText(context, session.key, session.maxAgeSeconds) } };
 }
 
-/** Whether the dashboard's own script sent the request. Throws Problem if a page of another origin did. */
+/** Whether the dashboard's own script sent the request. Throws Refusal if a page of another origin did. */
 function isFromDashboard({ headers, origin, baseUrl }: IncomingRequest): boolean {
   if (origin.type === "relay" || headers.get(MARKER) === null) return false;
   const sentBy = headers.get("origin");
   const site = headers.get("sec-fetch-site");
   if ((sentBy === null || sentBy === baseUrl) && (site === null || site === "same-origin")) return true;
-  throw new Problem("FORBIDDEN", "requests from other web pages are refused");
+  throw new Refusal("FORBIDDEN", "requests from other web pages are refused");
 }
 
 /** Removes the header `Origin`, which `isFromDashboard` has checked. */
@@ -101,15 +101,15 @@ function withoutOrigin(incoming: IncomingRequest): IncomingRequest {
 }
 
 function sessionOf(context: ApiContext, headers: RequestHeaders): DashboardSession {
-  if (!servesDashboard(context.peer()?.ownBody())) throw new Problem("NOT_FOUND", "this peer's dashboard is off");
+  if (!servesDashboard(context.peer()?.ownBody())) throw new Refusal("NOT_FOUND", "this peer's dashboard is off");
   const session = context.dashboard.find(cookieIn(context, headers) ?? "", context.clock.now());
   if (session !== undefined) return session;
-  throw new Problem("UNAUTHORIZED", "you are not signed in: run arctic dashboard for a link");
+  throw new Refusal("UNAUTHORIZED", "you are not signed in: run arctic dashboard for a link");
 }
 
 function sessionReply({ peer }: ApiContext, { operator, scopes, expiresAt }: DashboardSession): DashboardSessionReply {
   const self = peer();
-  if (self === undefined) throw new Problem("NOT_BOOTSTRAPPED", "this host is not bootstrapped yet: run arctic init");
+  if (self === undefined) throw new Refusal("NOT_BOOTSTRAPPED", "this host is not bootstrapped yet: run arctic init");
   const granted = self.node.cluster.clients.get(operator.clientId)?.scopes ?? [];
   return {
     peer_id: self.identity.peerId,

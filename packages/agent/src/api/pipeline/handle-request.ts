@@ -1,6 +1,8 @@
+/** The path of each API request, from its authentication to its handler. */
+
 import type { OperationName } from "@arctic/client/schema";
 import { createRequestId } from "@arctic/client/signing";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { LIMITS, type PeerId } from "@arctic/core";
 import { checkUpgradeState } from "../../compat/api/cluster-upgrade.ts";
 import { signsApprovals } from "../../compat/old-callers.ts";
@@ -13,7 +15,7 @@ import type { EventStreams } from "../events/event-streams.ts";
 import { historyHandlers } from "../history/handlers.ts";
 import { conditionsFrom } from "../http/conditions.ts";
 import { type Answer, answerFromProblem, jsonAnswer } from "../http/message.ts";
-import { problemFromError } from "../http/problem.ts";
+import { refusalFromError } from "../http/refusals.ts";
 import { mergeHandlers } from "../merge/handlers.ts";
 import { flowHandlers } from "../monitoring/flows.ts";
 import { linkHistoryHandlers } from "../monitoring/link-history.ts";
@@ -128,7 +130,7 @@ interface Request {
 
 /**
  * Runs the checks that all operations share, the cheapest first. Then carries out the operation, here or on another peer.
- * Returns `undefined` for an event stream, which writes its response itself. Throws Problem and StoreError.
+ * Returns `undefined` for an event stream, which writes its response itself. Throws Refusal and StoreError.
  */
 export async function handleRequest(
   state: ApiState,
@@ -147,7 +149,7 @@ export async function handleRequest(
   const named = wantedPeer(headers);
   const wanted = named === peer?.identity.peerId ? undefined : named;
   if (operation.hasSecretBody && (wanted !== undefined || origin.type === "relay"))
-    throw new Problem("FORBIDDEN", "a secret is not relayed: send this request to that peer itself");
+    throw new Refusal("FORBIDDEN", "a secret is not relayed: send this request to that peer itself");
   // Some operations need no token on this peer. Relaying them to another peer does.
   const isOpen = operation.access === "public" || operation.access === "own_rule";
   const access = isOpen && wanted !== undefined ? "any_token" : operation.access;
@@ -156,7 +158,7 @@ export async function handleRequest(
     requireAccess(access, caller);
   } catch (error) {
     // Unknown callers could fill the log, so only refusals of known callers are logged.
-    if (error instanceof Problem && caller !== undefined && operation.effect === "write")
+    if (error instanceof Refusal && caller !== undefined && operation.effect === "write")
       logWrite(context.log, { route, caller, origin }, error.status, { code: error.code });
     throw error;
   }
@@ -180,10 +182,10 @@ export async function handleRequest(
 
 const NO_BYTES = new Uint8Array();
 
-/** Throws Problem if this host is not bootstrapped. */
+/** Throws Refusal if this host is not bootstrapped. */
 export function requirePeer(context: ApiContext): LocalPeer {
   const peer = context.peer();
-  if (peer === undefined) throw new Problem("NOT_BOOTSTRAPPED", NOT_IN_A_CLUSTER);
+  if (peer === undefined) throw new Refusal("NOT_BOOTSTRAPPED", NOT_IN_A_CLUSTER);
   return peer;
 }
 
@@ -194,7 +196,7 @@ async function performAndLog(state: ApiState, request: Request): Promise<Answer>
   const { route, caller, incoming, id } = request;
   const notes: Notes = {};
   const answer = await performAndApprove(state, request, notes).catch((error: unknown) => {
-    const problem = problemFromError(error);
+    const problem = refusalFromError(error);
     if (problem === undefined) throw error;
     notes.code = problem.code;
     return answerFromProblem(problem);
@@ -296,7 +298,7 @@ async function performHere({ context }: ApiState, request: Request, notes: Notes
 function openStream({ context, streams, tokens }: ApiState, request: Request): undefined {
   const { incoming, route, caller, bytes, wanted } = request;
   if (wanted !== undefined || incoming.response === undefined)
-    throw new Problem("INVALID_REQUEST", "X-Arctic-Peer: streams are not relayed; open the stream at that peer itself");
+    throw new Refusal("INVALID_REQUEST", "X-Arctic-Peer: streams are not relayed; open the stream at that peer itself");
   parseParts(route, incoming, bytes);
   const { bearer } = credentialsFrom(incoming.headers);
   streams.open({ context, peer: requirePeer(context), caller, bearer, tokens }, incoming.response);
@@ -304,7 +306,7 @@ function openStream({ context, streams, tokens }: ApiState, request: Request): u
 
 /**
  * Relays a request to the peer that should answer it. The request keeps its caller's signature, so this peer can neither
- * change it nor make up another one. Throws Problem.
+ * change it nor make up another one. Throws Refusal.
  */
 export function relayRequest(
   peer: LocalPeer,
@@ -314,11 +316,11 @@ export function relayRequest(
   const { headers, method, origin } = incoming;
   const { bearer } = credentialsFrom(headers);
   if (bearer === undefined || caller?.request === undefined) {
-    const why = "another peer has to answer this, and it accepts only individually signed requests";
-    throw new Problem("SIGNATURE_NEEDED", `${why}: use the CLI, or ask ${to} itself`, { peer_id: to });
+    const why = "this request must be relayed to another peer, which accepts only individually signed requests";
+    throw new Refusal("SIGNATURE_NEEDED", `${why}: use the CLI, or ask ${to} itself`, { peer_id: to });
   }
   if (bytes.length > LIMITS.frameBytes)
-    throw new Problem("TOO_LARGE", `a body of more than 1 MiB cannot be relayed: send the request to ${to} itself`);
+    throw new Refusal("TOO_LARGE", `a body of more than 1 MiB cannot be relayed: send the request to ${to} itself`);
   if (bytes.length > 0) checkJson(headers.get("content-type") ?? "");
   return relay(peer, to, {
     id,

@@ -1,11 +1,11 @@
 import { hideSecrets } from "@arctic/client/portable";
 import { requestDigest } from "@arctic/client/signing";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import type { Millis } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type { Clock } from "../../base/host/clock.ts";
 import type { JournalEntry, JournalingStore } from "../../storage/store/idempotency-journal.ts";
-import type { Change, StoredOutcome } from "../../storage/store/store.ts";
+import type { StoreChange, StoredOutcome } from "../../storage/store/store.ts";
 import type { Answer, RequestHeaders } from "../http/message.ts";
 
 /** Identifies a request of a caller. A repeated request gets the first answer and is not carried out again. */
@@ -53,7 +53,7 @@ export class Outcomes {
     for (const stored of storedOutcomes) this.#cachedByName.set(stored.key, cachedFrom(stored));
   }
 
-  /** Runs `work` at most once for each name. Throws Problem if the id belongs to another request. */
+  /** Runs `work` at most once for each name. Throws Refusal if the id belongs to another request. */
   async once(name: RequestName, work: () => Promise<Answer>): Promise<OutcomeOnce> {
     const key = `${name.caller} ${name.id}`;
     const digest = requestDigest(name.method, name.path, name.body);
@@ -61,7 +61,7 @@ export class Outcomes {
     this.#forgetOld(at);
     const cached = this.#cachedByName.get(key);
     if (cached !== undefined && cached.digest !== digest)
-      throw new Problem("CONFLICT", "Idempotency-Key: another request has used this id; use a new one");
+      throw new Refusal("CONFLICT", "Idempotency-Key: another request has used this id; use a new one");
     if (cached !== undefined) return { answer: await cached.outcome, isRepeat: true };
     const entry: JournalEntry = { outcome: { key, digest, at }, isStored: false };
     const outcome = this.#store.journaled(entry, work);
@@ -93,7 +93,7 @@ export class Outcomes {
    * Ignores storage errors. The write itself is already stored, and must not fail only because a retry would get a less
    * complete answer.
    */
-  #tryToStore(change: Pick<Change, "outcomes" | "forget">): void {
+  #tryToStore(change: Pick<StoreChange, "outcomes" | "forget">): void {
     try {
       this.#store.commit(change);
     } catch (error) {
@@ -120,8 +120,8 @@ function cachedFrom({ digest, at, answer }: StoredOutcome): CachedOutcome {
   return { digest, outcome, at };
 }
 
-function answerLost(): Problem {
-  return new Problem(
+function answerLost(): Refusal {
+  return new Refusal(
     "CONFLICT",
     "Idempotency-Key: this request was carried out before the peer restarted, and its response is lost: check whether the change was made",
   );
@@ -129,14 +129,14 @@ function answerLost(): Problem {
 
 /**
  * The id of a request: `jti` of a token that was signed for this request, or else the header `Idempotency-Key`. Returns
- * `undefined` if the request has neither. Throws Problem.
+ * `undefined` if the request has neither. Throws Refusal.
  */
 export function requestIdFrom(headers: RequestHeaders, signedId?: string): string | undefined {
   const key = headers.get("idempotency-key") ?? undefined;
   checkForm("Idempotency-Key", key);
   checkForm("the token's jti", signedId);
   if (signedId === undefined || key === undefined || key === signedId) return signedId ?? key;
-  throw new Problem(
+  throw new Refusal(
     "INVALID_REQUEST",
     "Idempotency-Key: not the id (jti) of the token that was signed for the request",
   );
@@ -144,5 +144,5 @@ export function requestIdFrom(headers: RequestHeaders, signedId?: string): strin
 
 function checkForm(what: string, id: string | undefined): void {
   if (id === undefined || /^[A-Za-z0-9_-]{16,64}$/.test(id)) return;
-  throw new Problem("INVALID_REQUEST", `${what}: not 16 to 64 letters, digits, _ and -`);
+  throw new Refusal("INVALID_REQUEST", `${what}: not 16 to 64 letters, digits, _ and -`);
 }

@@ -1,12 +1,12 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { TLSSocket } from "node:tls";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { LIMITS, type PeerId, parseJson } from "@arctic/core";
 import type * as z from "zod";
 import { isLoopback, plainAddress } from "../../base/transport/address.ts";
 import { DECISION_HEADER } from "../access/decision.ts";
 import { JSON_TYPE, type RequestHeaders, type RequestOrigin } from "../http/message.ts";
-import { problemFromIssues } from "../http/problem.ts";
+import { refusalFromIssues } from "../http/refusals.ts";
 import { markProven } from "../http/server.ts";
 import type { RelayedRequest } from "../relaying/relay.ts";
 import { SEEN_HEADER } from "../relaying/seen-records.ts";
@@ -24,7 +24,7 @@ export interface IncomingRequest {
   readonly isTls: boolean;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
-  /** Call it at most once. Throws Problem if the body is too long or incomplete. The default limit is 1 MiB. */
+  /** Call it at most once. Throws Refusal if the body is too long or incomplete. The default limit is 1 MiB. */
   readBody(maxBytes?: number): Promise<Uint8Array>;
   /** Marks the connection as authenticated by a valid token. */
   markProven(): void;
@@ -114,7 +114,7 @@ function originOf({ socket, headers }: IncomingMessage): RequestOrigin {
 
 const MAX_BODY_BYTES = LIMITS.frameBytes;
 
-/** Reads the request's body. Rejects with Problem if it is too long or incomplete. */
+/** Reads the request's body. Rejects with Refusal if it is too long or incomplete. */
 function bodyOf(message: IncomingMessage, maxBytes: number): Promise<Uint8Array> {
   const { "content-length": declared, "transfer-encoding": encoding } = message.headers;
   if (declared === undefined && encoding === undefined) return NO_BODY;
@@ -133,11 +133,11 @@ function bodyOf(message: IncomingMessage, maxBytes: number): Promise<Uint8Array>
     message.on("data", onData);
     message.once("end", () => resolve(new Uint8Array(Buffer.concat(chunks))));
     for (const ending of ["close", "error"])
-      message.once(ending, () => reject(new Problem("INVALID_REQUEST", "the body is incomplete")));
+      message.once(ending, () => reject(new Refusal("INVALID_REQUEST", "the body is incomplete")));
   });
 }
 
-/** Encodes a body that arrived as text. Throws Problem if it is longer than `bodyOf` allows. */
+/** Encodes a body that arrived as text. Throws Refusal if it is longer than `bodyOf` allows. */
 function bytesOfText(text: string): Uint8Array {
   const bytes = Buffer.from(text, "utf8");
   if (bytes.length > MAX_BODY_BYTES) throw tooLarge(MAX_BODY_BYTES);
@@ -146,32 +146,32 @@ function bytesOfText(text: string): Uint8Array {
 
 const NO_BODY = Promise.resolve(new Uint8Array());
 
-function tooLarge(maxBytes: number): Problem {
-  return new Problem("TOO_LARGE", `the body is larger than ${maxBytes / 2 ** 20} MiB`);
+function tooLarge(maxBytes: number): Refusal {
+  return new Refusal("TOO_LARGE", `the body is larger than ${maxBytes / 2 ** 20} MiB`);
 }
 
-/** Parses a request with its operation's schemas. Throws a Problem that names the invalid field. */
+/** Parses a request with its operation's schemas. Throws a Refusal that names the invalid field. */
 export function parseParts(route: Route, incoming: IncomingRequest, bytes: Uint8Array) {
   const { operation } = route;
   const params = checked("path", operation.params, route.params);
   const query = checked("query", operation.query, queryOf(incoming));
   if (operation.body === undefined) {
-    if (bytes.length > 0) throw new Problem("INVALID_REQUEST", "this request takes no body");
+    if (bytes.length > 0) throw new Refusal("INVALID_REQUEST", "this request takes no body");
     return { params, query, body: undefined };
   }
   if (bytes.length > 0) checkJson(incoming.headers.get("content-type") ?? "");
   return { params, query, body: checked("body", operation.body, bytes.length === 0 ? {} : jsonFrom(bytes)) };
 }
 
-/** Throws Problem if the content type is not JSON. */
+/** Throws Refusal if the content type is not JSON. */
 export function checkJson(contentType: string): void {
   if (/^application\/json\s*(;|$)/i.test(contentType)) return;
-  throw new Problem("INVALID_REQUEST", "the body has to be JSON: send Content-Type: application/json");
+  throw new Refusal("INVALID_REQUEST", "the body has to be JSON: send Content-Type: application/json");
 }
 
 function checked(where: string, schema: z.ZodType, value: unknown): unknown {
   const parsed = schema.safeParse(value, { reportInput: true });
-  if (!parsed.success) throw problemFromIssues(where, parsed.error);
+  if (!parsed.success) throw refusalFromIssues(where, parsed.error);
   return parsed.data;
 }
 
@@ -181,11 +181,11 @@ function checked(where: string, schema: z.ZodType, value: unknown): unknown {
  */
 const STRING_OR_POINT_ZERO = /("[^"\\]*(?:\\.[^"\\]*)*"?)|(?<=\d)\.0(?![\deE])/gs;
 
-/** Parses strict JSON, which may have a byte order mark and numbers such as `100.0`. Throws Problem. */
+/** Parses strict JSON, which may have a byte order mark and numbers such as `100.0`. Throws Refusal. */
 export function jsonFrom(bytes: Uint8Array): unknown {
   try {
     return parseJson(new TextDecoder("utf-8", { fatal: true }).decode(bytes).replace(STRING_OR_POINT_ZERO, "$1"));
   } catch (error) {
-    throw new Problem("INVALID_REQUEST", error instanceof Error ? error.message.slice(0, 200) : "the body is not JSON");
+    throw new Refusal("INVALID_REQUEST", error instanceof Error ? error.message.slice(0, 200) : "the body is not JSON");
   }
 }

@@ -7,7 +7,7 @@ import {
   latestOf,
   liveServices,
   needsWrite,
-  Problem,
+  Refusal,
 } from "@arctic/controlplane/agent";
 import type { ServiceId } from "@arctic/core";
 import { rfc3339FromMs } from "@arctic/core";
@@ -61,9 +61,9 @@ export function approveWrite(call: Signing, request: Omit<ServiceWrite, "reply">
 
 function approve(call: Signing, id: ServiceId, grant: Grant): void {
   const before = call.peer().policy.approvalOf(id);
-  if (before === "ended") throw new Problem("NOT_FOUND", `an operator has ended the service ${id}: create a new one`);
+  if (before === "ended") throw new Refusal("NOT_FOUND", `an operator has ended the service ${id}: create a new one`);
   if (before !== undefined && (grant.source_peer_id ?? before.source_peer_id) !== before.source_peer_id)
-    throw new Problem("CONFLICT", `the id ${id} belongs to a service of ${before.source_peer_id}`);
+    throw new Refusal("CONFLICT", `the id ${id} belongs to a service of ${before.source_peer_id}`);
   const after = granted(before, grant);
   if (after !== undefined && needsWrite(call.peer(), `approval:${id}`, before, after))
     enact(call, `approval:${id}`, after);

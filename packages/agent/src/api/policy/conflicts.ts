@@ -3,7 +3,7 @@
 import type { Conflict } from "@arctic/client/schema";
 import { dismissalStatements } from "@arctic/client/signing";
 import { conflictText } from "@arctic/controlplane";
-import { clientNames, isSameValue, Problem } from "@arctic/controlplane/agent";
+import { clientNames, isSameValue, Refusal } from "@arctic/controlplane/agent";
 import type { Subject } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -24,12 +24,12 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
   dismissConflict: (call) => {
     const { subject, value } = call.body;
     const scope = subject.startsWith("approval:") ? "services.write" : "access.write";
-    if (!hasScope(call, scope)) throw new Problem("FORBIDDEN", `dismissing this conflict needs the scope ${scope}`);
+    if (!hasScope(call, scope)) throw new Refusal("FORBIDDEN", `dismissing this conflict needs the scope ${scope}`);
     if (subject === "lost-removals") return reply(dismissLostRemovals(call.peer()));
     const conflict = call.peer().policy.conflicts.find((one) => one.subject === subject);
-    if (conflict === undefined) throw new Problem("NOT_FOUND", `${subject} has no conflict: see arctic conflicts list`);
+    if (conflict === undefined) throw new Refusal("NOT_FOUND", `${subject} has no conflict: see arctic conflicts list`);
     if (!isSameValue(conflict.kept.value, value))
-      throw new Problem("PRECONDITION_FAILED", `${subject} has changed since it was read: look at the conflict again`);
+      throw new Refusal("PRECONDITION_FAILED", `${subject} has changed since it was read: look at the conflict again`);
     const facts = { had_network: conflict.discarded.some((version) => version.value?.network !== undefined) };
     enactAll(call, dismissalStatements(subject as Subject, value, facts), facts);
     return reply(undefined);
@@ -40,7 +40,7 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
 function dismissLostRemovals(peer: LocalPeer): undefined {
   const { removals_lost_since, awaits_member, ...rest } = peer.metadata;
   if (removals_lost_since === undefined && awaits_member === undefined)
-    throw new Problem("NOT_FOUND", "this peer reports no lost removals");
+    throw new Refusal("NOT_FOUND", "this peer reports no lost removals");
   peer.storeMetadata(rest);
 }
 

@@ -13,7 +13,7 @@ import {
   gatewayFault,
   gatewaysWithoutKey,
   knowledgeFor,
-  Problem,
+  Refusal,
   refuseIfEnrolled,
   revocationToLift,
 } from "@arctic/controlplane/agent";
@@ -72,7 +72,7 @@ export const deviceHandlers: Pick<
     refuseIfEnrolled(call.peer(), call.params.name);
     const { name, public_key } = existing("device", call.params.name, call.peer().policy.devices);
     if (public_key !== call.body.public_key)
-      throw new Problem(
+      throw new Refusal(
         "PRECONDITION_FAILED",
         `the device ${name} has a different key from this file: create a new file`,
       );

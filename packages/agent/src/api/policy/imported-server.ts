@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { MAX_IMPORTED } from "@arctic/client/schema";
 import { shortNames } from "@arctic/controlplane";
-import { type DeviceService, Problem, probesOfTwins } from "@arctic/controlplane/agent";
+import { type DeviceService, probesOfTwins, Refusal } from "@arctic/controlplane/agent";
 import { failoverOf, wireguardPublicKey } from "@arctic/core/access";
 import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import { settingsFor } from "../../gateway/failover/gateway-keys.ts";
@@ -32,13 +32,13 @@ export const importedServerHandlers: Pick<
     const { private_key, port } = call.body;
     const public_key = wireguardPublicKey(Buffer.from(private_key, "base64url"));
     if (await isPortTaken(call, port))
-      throw new Problem("CONFLICT", `another program has UDP port ${port}: first stop the old WireGuard interface`);
+      throw new Refusal("CONFLICT", `another program has UDP port ${port}: first stop the old WireGuard interface`);
     checkFilesSurvive(peer, { public_key, port }, await connectedKeys(call));
     const before = settingsFor(public_key, peer.metadata);
     const entries = Object.entries({ ...before?.preshared_keys, ...call.body.preshared_keys });
     const preshared_keys = Object.fromEntries(entries.filter((entry): entry is [string, string] => entry[1] !== null));
     if (Object.keys(preshared_keys).length > MAX_IMPORTED)
-      throw new Problem("TOO_LARGE", `a gateway keeps at most ${MAX_IMPORTED} preshared keys`);
+      throw new Refusal("TOO_LARGE", `a gateway keeps at most ${MAX_IMPORTED} preshared keys`);
     const is_changed = before?.port !== port || !isDeepStrictEqual(before?.preshared_keys, preshared_keys);
     const version = Math.max(Math.floor(call.context.clock.now()), (before?.version ?? 0) + 1);
     if (is_changed) store(peer, { private_key, public_key, port, preshared_keys, version });
@@ -47,7 +47,7 @@ export const importedServerHandlers: Pick<
   deleteImportedServer: (call) => {
     const peer = call.peer();
     if (peer.metadata.imported_server === undefined)
-      throw new Problem("NOT_FOUND", `${peer.nameOf(peer.identity.peerId)} has imported no WireGuard server`);
+      throw new Refusal("NOT_FOUND", `${peer.nameOf(peer.identity.peerId)} has imported no WireGuard server`);
     checkFilesSurvive(peer, undefined);
     store(peer, undefined);
     return reply(undefined);
@@ -59,12 +59,12 @@ function store(peer: LocalPeer, imported_server: LocalMetadata["imported_server"
   peer.dataplane.changed();
 }
 
-/** Throws Problem if the data plane cannot serve an imported server's clients. */
+/** Throws Refusal if the data plane cannot serve an imported server's clients. */
 async function isPortTaken(call: Pick<Call<"putImportedServer">, "context">, port: number): Promise<boolean> {
   const devices = await askDataplane(call, (dataplane) => dataplane.devices({}));
-  if (devices.missing !== undefined) throw new Problem("CONFLICT", devices.missing);
+  if (devices.missing !== undefined) throw new Refusal("CONFLICT", devices.missing);
   if (!capabilitiesOfDataplane({ devices }).canImport)
-    throw new Problem("CONFLICT", "this gateway's data plane is too old to import a server: upgrade Arctic there");
+    throw new Refusal("CONFLICT", "this gateway's data plane is too old to import a server: upgrade Arctic there");
   return (await askDataplane(call, (dataplane) => dataplane.devices({ check_port: port }))).is_port_taken === true;
 }
 
@@ -76,7 +76,7 @@ async function connectedKeys(call: Pick<Call<"putImportedServer">, "context">): 
 }
 
 /**
- * Throws Problem if a device or a failover depends on another key or port than the wanted one. A port that no device has
+ * Throws Refusal if a device or a failover depends on another key or port than the wanted one. A port that no device has
  * used yet may be corrected.
  */
 function checkFilesSurvive(
@@ -93,19 +93,19 @@ function checkFilesSurvive(
   const devices = peer.policy.allDevices.filter(({ peer_id }) => peer_id === self);
   const names = devices.filter(({ public_key }) => !hasKey || connected.has(public_key)).map(({ name }) => name);
   if (names.length > 0 && hasKey)
-    throw new Problem(
+    throw new Refusal(
       "CONFLICT",
       `${shortNames(names)} connected to ${gateway} on UDP port ${present.port}, and would be cut off: keep ListenPort = ${present.port}, and let the host's firewall redirect port ${wanted.port} to it`,
     );
   if (names.length > 0) {
     const why = wanted === undefined ? "still has devices" : "already has devices under another key";
-    throw new Problem(
+    throw new Refusal(
       "CONFLICT",
       `${gateway} ${why}, and their files would stop working: first delete or move ${shortNames(names)}`,
     );
   }
   if (failover !== undefined)
-    throw new Problem(
+    throw new Refusal(
       "CONFLICT",
       `${gateway} has the key of the failover ${failover.name}: first run arctic devices failover --remove ${gateway}`,
     );

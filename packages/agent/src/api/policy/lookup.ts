@@ -29,7 +29,7 @@ interface Destinations {
 }
 
 /**
- * Finds the destination of a trace. An address or a device's own name needs no lookup. Throws Problem for an unknown name
+ * Finds the destination of a trace. An address or a device's own name needs no lookup. Throws Refusal for an unknown name
  * without a domain.
  */
 export async function destinationsOf(

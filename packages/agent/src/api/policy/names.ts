@@ -111,8 +111,8 @@ export function domainFrom(policy: Policy, domain: ForwardedDomain & Authored, g
 }
 
 function faultsOfServer({ access }: Policy, server: NamedServer): Fault[] {
-  const flaw = access.flawOfServer(server);
-  return flaw === undefined ? [] : [fault("server_unusable", flaw)];
+  const facts = access.flawOfServer(server);
+  return facts === undefined ? [] : [fault("server_unusable", facts)];
 }
 
 function withProblem(faults: Fault[]): Pick<Server, "faults" | "problem"> {

@@ -2,7 +2,7 @@
 
 import type { Delegation, Person } from "@arctic/client/schema";
 import { gatewayIdsOf, knownDevicesOf } from "@arctic/controlplane";
-import { clientNames, etagOfDelegation, Problem, termsOf } from "@arctic/controlplane/agent";
+import { clientNames, etagOfDelegation, Refusal, termsOf } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 import { capabilitiesOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
@@ -69,7 +69,7 @@ export const signInHandlers: Pick<Handlers, SignInOperation> = {
   },
   checkIssuer: async ({ context, body }) => {
     const check = await context.signIn.checkIssuer(body.issuer);
-    if (!check.ok) throw new Problem("CONFLICT", faultText(check.fault), { fault: check.fault });
+    if (!check.ok) throw new Refusal("CONFLICT", faultText(check.fault), { fault: check.fault });
     const { scopes_supported: scopes, grant_types_supported: grants } = check;
     return reply({ scopes_supported: scopes && [...scopes], grant_types_supported: grants && [...grants] });
   },
@@ -77,11 +77,11 @@ export const signInHandlers: Pick<Handlers, SignInOperation> = {
   getSignInTest: ({ context, params }) => {
     const test = delegatedIn(context).findTest(params.id);
     if (test !== undefined) return reply(test);
-    throw new Problem("NOT_FOUND", "this test has expired, or the agent has restarted: run arctic sign-in test again");
+    throw new Refusal("NOT_FOUND", "this test has expired, or the agent has restarted: run arctic sign-in test again");
   },
   adoptPeople: ({ context, peer, body }) => {
     if (!peer().policy.delegation?.gateways.some(({ peer_id }) => peer_id === body.peer_id))
-      throw new Problem("CONFLICT", `the delegation does not list ${body.peer_id}, so its people do not count`);
+      throw new Refusal("CONFLICT", `the delegation does not list ${body.peer_id}, so its people do not count`);
     return reply({ device_count: delegatedIn(context).adopt(body.peer_id) });
   },
   putSignInSecret: ({ context, body: { issuer, client_id, client_secret } }) => {
@@ -93,7 +93,7 @@ export const signInHandlers: Pick<Handlers, SignInOperation> = {
 function delegatedIn({ signIn }: ApiContext): DelegatedControl {
   const delegated = signIn.delegated();
   if (delegated !== undefined) return delegated;
-  throw new Problem("CONFLICT", "nobody can sign in at this gateway: see arctic sign-in show");
+  throw new Refusal("CONFLICT", "nobody can sign in at this gateway: see arctic sign-in show");
 }
 
 function delegationOf({ policy }: LocalPeer): Delegation | undefined {

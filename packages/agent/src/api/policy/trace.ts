@@ -15,7 +15,7 @@ import {
   isLockedOut,
   isSameFamily,
   networkEntries,
-  Problem,
+  Refusal,
   resolverVerdict,
 } from "@arctic/controlplane/agent";
 import { type PeerId, parseAddress } from "@arctic/core";
@@ -35,12 +35,12 @@ const TRACING = ["access.read", "services.read", "services.write"] as const;
 export const traceHandlers: Pick<Handlers, "trace"> = {
   trace: async (call) => {
     if (!TRACING.some((scope) => hasScope(call, scope)))
-      throw new Problem("FORBIDDEN", `a trace needs one of the scopes ${TRACING.join(", ")}`);
+      throw new Refusal("FORBIDDEN", `a trace needs one of the scopes ${TRACING.join(", ")}`);
     const peer = call.peer();
     const maySeeDevices = hasScope(call, "access.read");
     const { body } = call;
     if (!maySeeDevices && [body.source, body.destination].some((text) => text !== undefined && !parseAddress(text)))
-      throw new Problem("FORBIDDEN", "a trace by name needs the scope access.read");
+      throw new Refusal("FORBIDDEN", "a trace by name needs the scope access.read");
     const sources = body.source === undefined ? [] : endsOf(peer, body.source);
     const { lookup, ends } = await destinationsOf(call, body.destination, sources);
     const [destination] = ends;

@@ -1,6 +1,6 @@
 /** Refuses a revocation or a license that would bring removed access back without the operator's agreement. */
 
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import type { Crypto, License } from "@arctic/core";
 import { lostByRenewal, operatorsOf, type TrustChange } from "@arctic/core/internal";
 import type { Clock } from "../../base/host/clock.ts";
@@ -16,14 +16,14 @@ interface RecoveryRequest {
 
 const NAMED_IN_MESSAGE = 10;
 
-/** Throws a Problem that lists the access that the change would restore, unless the request accepts that. */
+/** Throws a Refusal that lists the access that the change would restore, unless the request accepts that. */
 export function checkRecovery({ context, peer, query }: RecoveryRequest, change: TrustChange): void {
   if (query.restore_access === "true") return;
   const restored = restoredAccess(context.crypto, peer(), change, context.clock.now());
   if (restored.length === 0) return;
   const named = restored.slice(0, NAMED_IN_MESSAGE).map(({ type, name }) => `${type} ${name}`);
   const more = restored.length > named.length ? ` and ${restored.length - named.length} more` : "";
-  throw new Problem(
+  throw new Refusal(
     "CONFLICT",
     `nothing was changed, because this would restore access that was removed: ${named.join(", ")}${more}. ` +
       "To accept that, use the CLI of this agent's release, or repeat the request with restore_access=true",
@@ -31,20 +31,20 @@ export function checkRecovery({ context, peer, query }: RecoveryRequest, change:
   );
 }
 
-/** Throws Problem if a successor of the license drops a revocation or an operator, or restores access. */
+/** Throws Refusal if a successor of the license drops a revocation or an operator, or restores access. */
 export function checkRenewal(request: RecoveryRequest, license: License): void {
   const peer = request.peer();
   const held = peer.node.cluster.license;
   const lost = lostByRenewal(held, license);
   if (lost.length > 0)
-    throw new Problem(
+    throw new Refusal(
       "CONFLICT",
       `the new license lacks ${lost.join(", ")}, which the current license revokes or lists as an operator: renew the current license instead`,
       { lost },
     );
   if (trustTermsOf(held) === trustTermsOf(license)) return;
   const reason = whyMisread(request.context.crypto, peer, license);
-  if (reason !== undefined) throw new Problem("CONFLICT", reason);
+  if (reason !== undefined) throw new Refusal("CONFLICT", reason);
   checkRecovery(request, { license });
 }
 

@@ -1,4 +1,4 @@
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { LIMITS, type Millis, msFromRfc3339, type PeerBody, type PeerId } from "@arctic/core";
 import type { Clock } from "../../base/host/clock.ts";
 import type { Log } from "../../base/host/log.ts";
@@ -53,7 +53,7 @@ export interface CentralOperation {
 
 /**
  * Runs a central operation on the primary, or on the fallback if the primary cannot be reached. If the cluster has no
- * primary, this peer runs it. If the outcome on the primary is unknown, the fallback is not tried. Throws Problem.
+ * primary, this peer runs it. If the outcome on the primary is unknown, the fallback is not tried. Throws Refusal.
  */
 export async function atPrimary(
   { clock, log }: { readonly clock: Clock; readonly log: Log },
@@ -67,14 +67,14 @@ export async function atPrimary(
   const isLastHop = origin.type === "relay" && origin.hops >= MAX_HOPS;
   // With no hop left, use the link's state to decide whether the primary is reachable.
   if (isLastHop && peer.node.peers.get(primary)?.reachability === "connected")
-    throw new Problem(
+    throw new Refusal(
       "PEER_UNREACHABLE",
       `the primary ${primary} has to do this: call it directly, or through a peer that is closer to it`,
     );
   try {
     return await there(primary);
   } catch (error) {
-    if (!(error instanceof Problem) || error.code !== "PEER_UNREACHABLE") throw error;
+    if (!(error instanceof Refusal) || error.code !== "PEER_UNREACHABLE") throw error;
   }
   if (fallback === undefined) throw unreachable(`the primary ${primary} cannot be reached`);
   log.warn("primary.unreachable", { primary_peer: primary, fallback_peer: fallback });
@@ -82,13 +82,13 @@ export async function atPrimary(
   try {
     return await there(fallback);
   } catch (error) {
-    if (!(error instanceof Problem) || error.code !== "PEER_UNREACHABLE") throw error;
+    if (!(error instanceof Refusal) || error.code !== "PEER_UNREACHABLE") throw error;
     throw unreachable(`neither the primary ${primary} nor its fallback ${fallback} can be reached`);
   }
 }
 
-function unreachable(what: string): Problem {
-  return new Problem(
+function unreachable(what: string): Refusal {
+  return new Refusal(
     "PEER_UNREACHABLE",
     `${what}; nothing was changed. Start it again, or make another peer the primary: PUT /v1/peers/PEER_ID with entry {"role": "server"}`,
   );

@@ -1,4 +1,4 @@
-import { type Conditions, Problem } from "@arctic/controlplane/agent";
+import { type Conditions, Refusal } from "@arctic/controlplane/agent";
 import { isId, type PeerId, parseJson } from "@arctic/core";
 import * as z from "zod";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -55,13 +55,13 @@ const requestSchema = z
   })
   .refine(({ method, body }) => method !== "GET" || body === undefined);
 
-/** Sends the request over the link to the peer and waits for its answer. Throws Problem. */
+/** Sends the request over the link to the peer and waits for its answer. Throws Refusal. */
 export async function relay(peer: LocalPeer, to: PeerId, request: RelayedRequest): Promise<Answer> {
   if (request.hops > MAX_HOPS)
-    throw new Problem("PEER_UNREACHABLE", `the request would take more than ${MAX_HOPS} hops to reach ${to}`);
-  if (!peer.node.peers.isMember(to)) throw new Problem("NOT_FOUND", `${to} is not a member of this cluster`);
+    throw new Refusal("PEER_UNREACHABLE", `the request would take more than ${MAX_HOPS} hops to reach ${to}`);
+  if (!peer.node.peers.isMember(to)) throw new Refusal("NOT_FOUND", `${to} is not a member of this cluster`);
   if (peer.isFollower(to))
-    throw new Problem("INVALID_REQUEST", `${peer.nameOf(to)} is a follower: it runs no agent, and takes no requests`);
+    throw new Refusal("INVALID_REQUEST", `${peer.nameOf(to)} is a follower: it runs no agent, and takes no requests`);
   const outcome = await callMember(peer, to, JSON.stringify({ format: 1, ...request }));
   if (outcome.type === "answered") return answerFrom(to, request, outcome.body);
   if (outcome.wasSent) {
@@ -70,8 +70,8 @@ export async function relay(peer: LocalPeer, to: PeerId, request: RelayedRequest
   throw unreachable(to);
 }
 
-function unreachable(to: PeerId): Problem {
-  return new Problem("PEER_UNREACHABLE", `${to} cannot be reached from here; nothing was changed`);
+function unreachable(to: PeerId): Refusal {
+  return new Refusal("PEER_UNREACHABLE", `${to} cannot be reached from here; nothing was changed`);
 }
 
 /** This peer forwards the other peer's answer, so it must be a valid HTTP response. */
@@ -97,12 +97,12 @@ function answerFrom(to: PeerId, request: RelayedRequest, text: string): Answer {
 }
 
 /** The details hold the request's id, so that the caller can retry the request and learn its outcome. */
-function unknownOutcome({ id, method }: RelayedRequest, what: string): Problem {
+function unknownOutcome({ id, method }: RelayedRequest, what: string): Refusal {
   const next =
     method === "GET"
       ? "ask again"
       : "send it again with the header Idempotency-Key set to the id in details; it is carried out at most once";
-  return new Problem("OUTCOME_UNKNOWN", `${what}: ${next}`, { idempotency_key: id });
+  return new Refusal("OUTCOME_UNKNOWN", `${what}: ${next}`, { idempotency_key: id });
 }
 
 /** Answers the requests that members relay. `perform` is the API itself. */
@@ -133,16 +133,16 @@ function requestFrom(text: string): RelayedRequest | undefined {
 function fitting(answer: Answer): Answer {
   if (answer.body.length <= MAX_ANSWER_CHARS) return answer;
   return answerFromProblem(
-    new Problem("TOO_LARGE", "the answer is too large to relay: request a smaller page with limit"),
+    new Refusal("TOO_LARGE", "the answer is too large to relay: request a smaller page with limit"),
   );
 }
 
-const MALFORMED = answerFromProblem(new Problem("INVALID_REQUEST", "the relayed request is malformed"));
+const MALFORMED = answerFromProblem(new Refusal("INVALID_REQUEST", "the relayed request is malformed"));
 
-/** Returns the peer that should answer, from the header `X-Arctic-Peer`. Throws Problem. */
+/** Returns the peer that should answer, from the header `X-Arctic-Peer`. Throws Refusal. */
 export function wantedPeer(headers: RequestHeaders): PeerId | undefined {
   const header = headers.get("x-arctic-peer");
   if (header === null) return undefined;
   if (isId("peer", header)) return header;
-  throw new Problem("INVALID_REQUEST", "X-Arctic-Peer: not a peer_ id");
+  throw new Refusal("INVALID_REQUEST", "X-Arctic-Peer: not a peer_ id");
 }

@@ -1,6 +1,6 @@
 import type { ClusterIdentity, ClusterStatus } from "@arctic/client/schema";
 import { TOKEN_PATH } from "@arctic/client/schema";
-import { isSharedTicket, Problem } from "@arctic/controlplane/agent";
+import { isSharedTicket, Refusal } from "@arctic/controlplane/agent";
 import { LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
 import { faultText } from "@arctic/core/faults";
 import { AGENT_VERSION } from "../../base/host/version.ts";
@@ -8,7 +8,7 @@ import { oldStatusFields } from "../../compat/api/deprecated-fields.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isHeardOf } from "../../peer/presence.ts";
 import { publicJwk } from "../access/token.ts";
-import { throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/refusals.ts";
 import { type ApiContext, type Handlers, reply } from "./context.ts";
 import { ownState, stateOfPeer } from "./peer-state.ts";
 
@@ -18,7 +18,7 @@ export const clusterHandlers: Pick<
 > = {
   bootstrap: ({ context, body, origin, caller, signsApprovals }) => {
     if (body.license_root !== undefined && caller?.type !== "recovery")
-      throw new Problem("FORBIDDEN", "body.license_root: only this host's recovery token lets a caller add a root");
+      throw new Refusal("FORBIDDEN", "body.license_root: only this host's recovery token lets a caller add a root");
     const isTrusted = caller?.type === "recovery" || (origin.type === "http" && origin.isLoopback);
     return reply(context.bootstrap(body, isTrusted, signsApprovals));
   },

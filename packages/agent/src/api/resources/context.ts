@@ -38,9 +38,9 @@ export interface ApiContext {
   readonly crypto: Crypto;
   /** The peer, once this host is bootstrapped. */
   readonly peer: () => LocalPeer | undefined;
-  /** Makes this host a peer. An untrusted caller needs a license from a root that is limited to one customer. Throws Problem. */
+  /** Makes this host a peer. An untrusted caller needs a license from a root that is limited to one customer. Throws Refusal. */
   readonly bootstrap: (request: Bootstrap, isTrusted: boolean, signsApprovals: boolean) => Bootstrapped;
-  /** Makes this host a member of the cluster that invited it. Throws Problem. */
+  /** Makes this host a member of the cluster that invited it. Throws Refusal. */
   readonly join: (request: Join) => void;
   readonly tickets: Tickets;
   readonly history: HistoryStore;
@@ -83,7 +83,7 @@ export interface Call<N extends OperationName> {
   readonly query: QueryOf<N>;
   readonly body: BodyOf<N>;
   readonly caller: Caller | undefined;
-  /** Throws Problem if this host is not bootstrapped. */
+  /** Throws Refusal if this host is not bootstrapped. */
   readonly peer: () => LocalPeer;
   readonly origin: RequestOrigin;
   readonly conditions: Conditions;
@@ -91,9 +91,9 @@ export interface Call<N extends OperationName> {
   readonly signsApprovals: boolean;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
-  /** Returns the caller's signed decision in the request, if any. Throws Problem if it is of another kind. */
+  /** Returns the caller's signed decision in the request, if any. Throws Refusal if it is of another kind. */
   readonly attachedDecision: (kind: WantedDecision["kind"], position?: number) => SignedRecord | undefined;
-  /** Returns the caller's signed decision. Throws Problem if there is none. */
+  /** Returns the caller's signed decision. Throws Refusal if there is none. */
   readonly decide: (wanted: WantedDecision) => SignedRecord;
 }
 

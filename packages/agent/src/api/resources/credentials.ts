@@ -1,6 +1,6 @@
 import type { Credential } from "@arctic/client/schema";
 import { createNamedClient, createSecret } from "@arctic/client/signing";
-import { clientNames, isSharedTicket, Problem } from "@arctic/controlplane/agent";
+import { clientNames, isSharedTicket, Refusal } from "@arctic/controlplane/agent";
 import {
   type Client,
   type ClientId,
@@ -57,7 +57,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
     const client = clientOrProblem(peer, call.params.client_id);
     const { clientId: client_id, shownId, ended } = client;
     if (client_id === call.caller?.clientId)
-      throw new Problem("CANNOT_REVOKE_CURRENT", `${shownId} cannot revoke itself: use a credential that outranks it`);
+      throw new Refusal("CANNOT_REVOKE_CURRENT", `${shownId} cannot revoke itself: use a credential that outranks it`);
     const until = msFromRfc3339(call.query.decisions_until ?? "");
     if (ended !== undefined && until === undefined) return reply(undefined);
     const caller = call.caller?.hasStandIn ? undefined : call.caller?.clientId;
@@ -102,7 +102,7 @@ function clientsOf({ node }: LocalPeer): ShownClient[] {
 
 function clientOrProblem(peer: LocalPeer, clientId: ClientId): ShownClient {
   const client = clientsOf(peer).find((one) => one.shownId === clientId || one.clientId === clientId);
-  if (client === undefined) throw new Problem("NOT_FOUND", `no credential ${clientId} is known here`);
+  if (client === undefined) throw new Refusal("NOT_FOUND", `no credential ${clientId} is known here`);
   return client;
 }
 
@@ -113,27 +113,27 @@ const labelOf = ({ name, shownId }: ShownClient): string => (name === undefined 
  * are.
  * @param action completes "only these clients can …"
  */
-export function notAboveProblem(peer: LocalPeer, client: Client, action: string): Problem {
+export function notAboveProblem(peer: LocalPeer, client: Client, action: string): Refusal {
   const { clients } = peer.node.cluster;
   const above = clientsOf(peer).filter(
     ({ clientId, ended }) => ended === undefined && clients.isAbove(clientId, client),
   );
   const who = above.map(labelOf).join(" or ") || "an operator listed in the license";
   const what = isSharedTicket(client) ? "ticket" : "credential";
-  return new Problem(
+  return new Refusal(
     "FORBIDDEN",
     `only ${who} can ${action}: that right belongs to a ${what}'s creator, and to that creator's creators`,
     { revocable_by: above.map(({ shownId }) => shownId) },
   );
 }
 
-/** Returns the named scopes, or by default the caller's own. Throws Problem if the caller lacks a named scope. */
+/** Returns the named scopes, or by default the caller's own. Throws Refusal if the caller lacks a named scope. */
 export function scopesFor(named: readonly string[], granted: readonly Scope[]): readonly Scope[] {
   if (named.length === 0) return granted;
   const scopes = parseScopes(named);
   const beyond = scopes.filter((scope) => !includesScope(granted, scope));
   if (beyond.length === 0) return scopes;
-  throw new Problem(
+  throw new Refusal(
     "FORBIDDEN",
     `body.scopes: you cannot give a credential scopes that you do not have: ${beyond.map(scopeName).join(" ")}`,
   );

@@ -1,18 +1,18 @@
 import type { InitiatedCluster } from "@arctic/client/schema";
 import { createSecret } from "@arctic/client/signing";
 import { type Losses, lossesWithout } from "@arctic/controlplane";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { foundCluster, founderOf, LIMITS, operatorKeyFrom, rfc3339FromMs } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
 import { surveyUpgrade, upgradeCluster } from "../../compat/api/cluster-upgrade.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/refusals.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
 export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "surveyUpgrade" | "upgradeCluster"> = {
   reopen: ({ peer, context, body }) => {
     if (body.accept_key === undefined && body.accept_anybody !== true)
-      throw new Problem(
+      throw new Refusal(
         "MISSING_FIELD",
         "body: set accept_key to the key of the peer that may take over this one, or set accept_anybody",
       );
@@ -52,7 +52,7 @@ function requireAlone(peer: LocalPeer): void {
   const others = peer.otherMembers();
   const [first] = others;
   if (first === undefined) return;
-  throw new Problem(
+  throw new Refusal(
     "CONFLICT",
     `this peer is not standalone: it shares the cluster ${peer.node.cluster.id} with ${others.length === 1 ? first.peerId : `${others.length} others`}. Remove them first, or leave with DELETE /v1/peers/self`,
     { cluster_id: peer.node.cluster.id, members: others.length },

@@ -1,7 +1,7 @@
 import type { LicenseReply } from "@arctic/client/schema";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { complaintOfLicense, isJsonObject, isSuccessor, type License, licenseHash, msFromRfc3339 } from "@arctic/core";
-import { throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/refusals.ts";
 import { checkRenewal } from "../recovery/check-recovery.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
@@ -22,7 +22,7 @@ export const licenseHandlers: Pick<Handlers, "getLicense" | "putLicense"> = {
 };
 
 /**
- * Returns the license document in a request: the whole body, or its field `license`. Throws a Problem that names the
+ * Returns the license document in a request: the whole body, or its field `license`. Throws a Refusal that names the
  * invalid field.
  */
 function documentIn(body: Call<"putLicense">["body"]): License {
@@ -30,7 +30,7 @@ function documentIn(body: Call<"putLicense">["body"]): License {
   const document = isWrapped ? body.license : body;
   const complaint = complaintOfLicense(document);
   if (complaint === undefined) return document as License;
-  throw new Problem("INVALID_REQUEST", `${isWrapped ? "body.license" : "body"}: ${complaint}`);
+  throw new Refusal("INVALID_REQUEST", `${isWrapped ? "body.license" : "body"}: ${complaint}`);
 }
 
 const DAY_MS = 24 * 3_600_000;

@@ -5,8 +5,8 @@ import {
   etagOf,
   isDown,
   jsonFromBody,
-  Problem,
   parseHostPort,
+  Refusal,
   servesDashboard,
 } from "@arctic/controlplane/agent";
 import {
@@ -31,7 +31,7 @@ import { type Presence, presenceOf, reportedFaults, stateReportOfPeer } from "..
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
-import { problemFromRejection, throwIfRejected } from "../http/problem.ts";
+import { refusalFromRejection, throwIfRejected } from "../http/refusals.ts";
 import { ownFaults } from "../problems/own-faults.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { ownState, peersWithoutAgent, stateOfPeer } from "./peer-state.ts";
@@ -57,7 +57,7 @@ export const peerHandlers: Pick<
       outcome.found === undefined
         ? "no peer answers there"
         : `${outcome.found.peer} answers there, and is not a member`;
-    throw new Problem(
+    throw new Refusal(
       "PEER_UNREACHABLE",
       `no member was reached at ${address}: ${why}. Check the address and its port`,
     );
@@ -73,13 +73,13 @@ export const peerHandlers: Pick<
     const peer = call.peer();
     const { peer_id } = call.params;
     if (peer_id === peer.identity.peerId)
-      throw new Problem(
+      throw new Refusal(
         "INVALID_REQUEST",
         "path.peer_id: this is the answering peer: leave with DELETE /v1/peers/self, or send the request to another member",
         { needs_other_peer: true },
       );
     if (call.origin.type === "relay" && call.origin.from === peer_id)
-      throw new Problem(
+      throw new Refusal(
         "INVALID_REQUEST",
         "path.peer_id: this peer relays the request, and its links would close before the answer: call another member directly, or leave with DELETE /v1/peers/self",
         { needs_other_peer: true },
@@ -93,7 +93,7 @@ export const peerHandlers: Pick<
   },
 };
 
-/** Returns the caller's revocation. Throws Problem if the request names a successor that the revocation does not name. */
+/** Returns the caller's revocation. Throws Refusal if the request names a successor that the revocation does not name. */
 function revocation(call: Call<"deletePeer">): SignedRecord {
   const { peer_id } = call.params;
   const { successor_name } = call.query;
@@ -103,7 +103,7 @@ function revocation(call: Call<"deletePeer">): SignedRecord {
       : replacePeer(by, peer_id, reasonForReplacing(successor_name), successor_name);
   const record = call.decide({ kind: "revocation", id: peer_id, sign });
   if (successor_name !== undefined && (isTombstone(record) || record.body.successor_name !== successor_name))
-    throw new Problem("INVALID_REQUEST", "X-Arctic-Decision: its successor_name differs from query.successor_name");
+    throw new Refusal("INVALID_REQUEST", "X-Arctic-Decision: its successor_name differs from query.successor_name");
   return record;
 }
 
@@ -141,8 +141,8 @@ function admission(call: Call<"addPeer">, address: string, found: FoundPeer) {
   try {
     return call.decide({ kind: "admission", id: peer, sign: (by) => admitPeer(by, peer) });
   } catch (error) {
-    if (!(error instanceof Problem) || error.code !== "SIGNATURE_NEEDED") throw error;
-    throw new Problem("ADMISSION_NEEDED", `an operator has to admit ${peer}, which answers at ${address}`, {
+    if (!(error instanceof Refusal) || error.code !== "SIGNATURE_NEEDED") throw error;
+    throw new Refusal("ADMISSION_NEEDED", `an operator has to admit ${peer}, which answers at ${address}`, {
       peer_id: peer,
       public_key: publicKey,
     });
@@ -160,21 +160,21 @@ async function checkAddress(call: Pick<Call<"addPeer">, "context" | "peer">, add
   try {
     await call.context.resolve(host);
   } catch (error) {
-    throw new Problem("PEER_UNREACHABLE", error instanceof Error ? error.message : `${host} cannot be dialled`);
+    throw new Refusal("PEER_UNREACHABLE", error instanceof Error ? error.message : `${host} cannot be dialled`);
   }
 }
 
-function alreadyExists(address: string, peerId: PeerId): Problem {
-  return new Problem("ALREADY_EXISTS", `the peer at ${address} is already a member: ${peerId}`, { peer_id: peerId });
+function alreadyExists(address: string, peerId: PeerId): Refusal {
+  return new Refusal("ALREADY_EXISTS", `the peer at ${address} is already a member: ${peerId}`, { peer_id: peerId });
 }
 
-function joinProblem(address: string, rejection: Parameters<typeof problemFromRejection>[0] | undefined): Problem {
+function joinProblem(address: string, rejection: Parameters<typeof refusalFromRejection>[0] | undefined): Refusal {
   if (rejection === undefined)
-    return new Problem("PEER_UNREACHABLE", `the peer at ${address} did not finish a handshake in time`);
-  const { code } = problemFromRejection(rejection);
-  if (code === "PEER_UNREACHABLE") return new Problem(code, `no agent was reached at ${address}: ${rejection.message}`);
-  if (code === "NODE_LIMIT_EXCEEDED") return new Problem(code, `${address} was not added: ${rejection.message}`);
-  return new Problem(
+    return new Refusal("PEER_UNREACHABLE", `the peer at ${address} did not finish a handshake in time`);
+  const { code } = refusalFromRejection(rejection);
+  if (code === "PEER_UNREACHABLE") return new Refusal(code, `no agent was reached at ${address}: ${rejection.message}`);
+  if (code === "NODE_LIMIT_EXCEEDED") return new Refusal(code, `${address} was not added: ${rejection.message}`);
+  return new Refusal(
     "HANDSHAKE_FAILED",
     `the peer at ${address} was not added: ${rejection.message}. It needs a license of the same customer, and its owner must allow this cluster to take it over: see --accept-key and --reopen in arctic bootstrap --help`,
     { rejection: rejection.code },
@@ -192,7 +192,7 @@ async function waitForRecord(call: Call<"addPeer">, peer: LocalPeer, id: PeerId)
 
 function updateSelf(call: Call<"updatePeer">, peer: LocalPeer): Peer {
   const current = peer.ownBody();
-  if (current === undefined) throw new Problem("PEER_LEFT", "this peer has left its cluster");
+  if (current === undefined) throw new Refusal("PEER_LEFT", "this peer has left its cluster");
   checkConditions(call.conditions, peerEtag(current), `the peer ${current.name}`);
   const { entry, addresses, ...plain } = call.body;
   const announced = addresses ?? peer.announcedAddresses();
@@ -224,8 +224,8 @@ function peerOrProblem(peer: LocalPeer, id: PeerId): Peer {
   return otherPeer(peer, view);
 }
 
-function notFound(id: PeerId): Problem {
-  return new Problem("NOT_FOUND", `no peer ${id} is known here`);
+function notFound(id: PeerId): Refusal {
+  return new Refusal("NOT_FOUND", `no peer ${id} is known here`);
 }
 
 function ownPeer(peer: LocalPeer, { isCutOff }: Presence = presenceOf(peer)): Peer {

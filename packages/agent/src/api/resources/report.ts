@@ -1,5 +1,5 @@
 import type { Report } from "@arctic/client/schema";
-import { bodyOf, isDown, liveServices, networkEntries, Problem } from "@arctic/controlplane/agent";
+import { bodyOf, isDown, liveServices, networkEntries, Refusal } from "@arctic/controlplane/agent";
 import { includesScope, type PeerView, ROLES, rfc3339FromMs, type Scope, type ServiceId } from "@arctic/core";
 import type { DataplaneClient } from "@arctic/dataplane";
 import { messageOf } from "../../base/host/log.ts";
@@ -16,7 +16,7 @@ export const reportHandlers: Pick<Handlers, "getReport"> = {
   getReport: async (call) => {
     const { detail = "state" } = call.query;
     if (detail === "texts" && !ROLES.viewer.every((scope) => hasScope(call, scope)))
-      throw new Problem("FORBIDDEN", `query.detail: rules and logs need the scopes ${ROLES.viewer.join(", ")}`);
+      throw new Refusal("FORBIDDEN", `query.detail: rules and logs need the scopes ${ROLES.viewer.join(", ")}`);
     const state = stateReport(call);
     return reply(detail === "state" ? state : { ...state, ...(await hostReport(call, detail === "texts")) });
   },
@@ -40,7 +40,7 @@ function stateReport(call: Call<"getReport">): Report {
 }
 
 /**
- * Adds the data plane's findings and, if requested, the texts. A host without a data plane has no findings, and its
+ * Adds the data plane's faults and, if requested, the texts. A host without a data plane has none, and its
  * checks say why.
  */
 async function hostReport(call: Call<"getReport">, withTexts: boolean): Promise<Partial<Report>> {
@@ -49,7 +49,7 @@ async function hostReport(call: Call<"getReport">, withTexts: boolean): Promise<
     const { findings, texts } = await askDataplane(call, (dataplane) => dataplane.inspect(withTexts));
     return { findings, ...(withTexts ? { texts: [...logs, ...texts] } : {}) };
   } catch (error) {
-    if (!(error instanceof Problem)) throw error;
+    if (!(error instanceof Refusal)) throw error;
     return withTexts ? { texts: [...logs, { name: "data plane", text: error.message }] } : {};
   }
 }
@@ -63,7 +63,7 @@ export async function askDataplane<T>(
     dataplane = await context.openDataplane();
     return await ask(dataplane);
   } catch (error) {
-    throw new Problem("CONFLICT", `the data plane of this host did not answer: ${messageOf(error)}`);
+    throw new Refusal("CONFLICT", `the data plane of this host did not answer: ${messageOf(error)}`);
   } finally {
     dataplane?.close();
   }

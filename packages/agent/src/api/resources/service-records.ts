@@ -4,7 +4,7 @@ import {
   etagOf,
   isDown,
   liveServices,
-  Problem,
+  Refusal,
   type ServiceEnd,
   type ServiceRecord,
   STATE_REPORT,
@@ -24,7 +24,7 @@ import { presenceOf } from "../../peer/presence.ts";
 export function serviceRecord(peer: LocalPeer, id: ServiceId, among = liveServices(peer)): ServiceRecord {
   const records = among.filter((record) => record.id === id);
   const record = records.find(({ owner }) => owner === peer.identity.peerId) ?? records[0];
-  if (record === undefined) throw new Problem("NOT_FOUND", `no service ${id} is known here`);
+  if (record === undefined) throw new Refusal("NOT_FOUND", `no service ${id} is known here`);
   return record;
 }
 
@@ -66,7 +66,7 @@ export function serviceStates(peer: LocalPeer): (record: ServiceRecord) => State
 
 const UNKNOWN_END = {
   state: "unknown",
-  reason: "the answering peer has no contact with an end of the service",
+  reason: "the answering peer cannot reach the service's source or target peer",
 } as const;
 
 type Host = Pick<ServiceEnd, "name" | "isDown"> & { readonly report: StateReport | undefined };
@@ -95,7 +95,7 @@ export function liveState(
     return {
       local_role: role,
       state: "unknown",
-      reason: `the service has no end on this peer: ask ${record.owner} or ${target}`,
+      reason: `this peer is neither the source nor the target of the service: ask ${record.owner} or ${target}`,
     };
   }
   const dataplane = peer.dataplane.status;

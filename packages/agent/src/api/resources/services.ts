@@ -7,14 +7,14 @@ import {
   isApproved,
   jsonFromBody,
   liveServices,
-  Problem,
+  Refusal,
   type ServiceRecord,
 } from "@arctic/controlplane/agent";
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact } from "../access/enact.ts";
 import { pageOf } from "../http/page.ts";
-import { throwIfRejected } from "../http/problem.ts";
+import { throwIfRejected } from "../http/refusals.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
 import { serviceEtag, serviceRecord, serviceStates } from "./service-records.ts";
 
@@ -126,7 +126,7 @@ function createService(call: Call<"createService">, peer: LocalPeer): Service {
   const { max_services } = peer.node.cluster.license;
   const count = liveServices(peer).length;
   if (count >= max_services) {
-    throw new Problem(
+    throw new Refusal(
       "SERVICE_LIMIT_EXCEEDED",
       `the license allows ${max_services} services and the cluster has ${count}: delete one or install a larger license`,
     );
@@ -186,12 +186,12 @@ function nextRouteId(routes: ServiceBody["routes"]): number {
 
 function requireRoute(body: ServiceBody, routeId: number): void {
   if (body.routes.some((route) => route.route_id === routeId)) return;
-  throw new Problem("NOT_FOUND", `the service ${body.name} has no route ${routeId}`);
+  throw new Refusal("NOT_FOUND", `the service ${body.name} has no route ${routeId}`);
 }
 
 function requireTarget(peer: LocalPeer, target: PeerId): void {
   if (target === peer.identity.peerId) {
-    throw new Problem(
+    throw new Refusal(
       "INVALID_REQUEST",
       "body.target_peer_id: source and target are the same peer; choose a different target",
     );
@@ -201,9 +201,9 @@ function requireTarget(peer: LocalPeer, target: PeerId): void {
 
 function requireMember(peer: LocalPeer, id: PeerId, field: string): void {
   if (peer.isFollower(id))
-    throw new Problem("INVALID_REQUEST", `body.${field}: ${peer.nameOf(id)} runs no agent, so it carries no traffic`);
+    throw new Refusal("INVALID_REQUEST", `body.${field}: ${peer.nameOf(id)} runs no agent, so it carries no traffic`);
   if (peer.node.peers.isMember(id)) return;
-  throw new Problem("INVALID_REQUEST", `body.${field}: ${id} is not a member of this cluster; add it first`);
+  throw new Refusal("INVALID_REQUEST", `body.${field}: ${id} is not a member of this cluster; add it first`);
 }
 
 function writeService(
@@ -213,13 +213,13 @@ function writeService(
 ): ServiceRecord {
   const peer = call.peer();
   if (body.fully_transparent && !body.requires_interface) {
-    throw new Problem(
+    throw new Refusal(
       "INVALID_REQUEST",
       "body.fully_transparent: a transparent service needs requires_interface: true",
     );
   }
   const problem = sizeProblemOf(body);
-  if (problem !== undefined) throw new Problem("INVALID_REQUEST", `the service ${body.name} ${problem}`);
+  if (problem !== undefined) throw new Refusal("INVALID_REQUEST", `the service ${body.name} ${problem}`);
   const { record, rejection } = peer.write("service", id, jsonFromBody(body), authorOf(call));
   throwIfRejected(rejection);
   if (record === undefined || isTombstone(record)) throw new Error("a write answered without a live record");

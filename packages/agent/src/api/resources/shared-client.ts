@@ -1,6 +1,6 @@
 import type { ClusterCredentials } from "@arctic/client/schema";
 import { createSecret } from "@arctic/client/signing";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import {
   type Client,
   type ClientKey,
@@ -36,7 +36,7 @@ function sharedClient(peer: LocalPeer): Client {
   const { id, clients } = peer.node.cluster;
   const client = clients.get(founderOf(id));
   if (client === undefined)
-    throw new Problem("CONFLICT", `this peer does not hold the record of the shared credential of the cluster ${id}`);
+    throw new Refusal("CONFLICT", `this peer does not hold the record of the shared credential of the cluster ${id}`);
   return client;
 }
 
@@ -58,7 +58,7 @@ function rotate(call: Call<"rotateClusterCredentials">) {
   const peer = call.peer();
   const { clientId, keys } = sharedClient(peer);
   if (call.caller?.clientId !== clientId)
-    throw new Problem(
+    throw new Refusal(
       "FORBIDDEN",
       `only the shared credential ${clientId} can rotate its own secret: send the request with that credential`,
     );

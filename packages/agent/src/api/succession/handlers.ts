@@ -1,7 +1,7 @@
 /** The new host's side of a succession: it shows its claim, and collects the members' hand-overs for the operator's command. */
 
 import type { BodyOf, HandOver, SuccessionClaim, SuccessorAdmission } from "@arctic/client/schema";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 import { isHandOverValid, isSignedWith } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -29,9 +29,9 @@ function waitingAt(context: ApiContext): Waiting | undefined {
 export const successionHandlers: Pick<Handlers, "claimSuccession" | "getSuccession" | "handOver" | "askSuccessor"> = {
   claimSuccession: ({ context, body }) => {
     if (context.peer() !== undefined)
-      throw new Problem("ALREADY_BOOTSTRAPPED", "this host is a peer already, so it cannot become a successor");
+      throw new Refusal("ALREADY_BOOTSTRAPPED", "this host is a peer already, so it cannot become a successor");
     if ((body.cluster_id ?? body.root_key) === undefined)
-      throw new Problem("MISSING_FIELD", "body: set cluster_id or root_key");
+      throw new Refusal("MISSING_FIELD", "body: set cluster_id or root_key");
     const before = waitingAt(context);
     const handOvers = before?.claim.signature === body.claim.signature ? before.handOvers : new Map();
     waitingByAgent.set(context, { ...body, handOvers, endsAtMs: context.clock.elapsedMs() + CLAIM_MS });
@@ -49,7 +49,7 @@ export const successionHandlers: Pick<Handlers, "claimSuccession" | "getSuccessi
       root_key === body.license_root.public_key;
     const hasEnded = ["left", "revoked"].includes(peer?.node.peers.get(body.from)?.standing ?? "");
     if (!isExpected || hasEnded || !isHandOverValid(context.crypto, body))
-      throw new Problem("NOT_FOUND", "this host waits for no such hand-over");
+      throw new Refusal("NOT_FOUND", "this host waits for no such hand-over");
     if (waiting !== undefined && waiting.handOvers.size < MAX_HAND_OVERS) waiting.handOvers.set(body.from, body);
     if (peer === undefined) return reply({});
     passToCore(peer, body);
@@ -63,7 +63,7 @@ export const successionHandlers: Pick<Handlers, "claimSuccession" | "getSuccessi
     // The fingerprint keeps a stranger at the old address from passing a member's question on.
     const isForThisHost = body.tls_fingerprint === peer?.metadata.succession?.tls_fingerprint;
     if (peer === undefined || !isForThisHost || !isSignedWith(context.crypto, "succession-question", key, body))
-      throw new Problem("NOT_FOUND", "this host waits for no such question");
+      throw new Refusal("NOT_FOUND", "this host does not expect this question");
     return reply({ joined: admissionOf(peer) });
   },
 };

@@ -1,4 +1,4 @@
-import { isDown, Problem } from "@arctic/controlplane/agent";
+import { isDown, Refusal } from "@arctic/controlplane/agent";
 import { type Decider, type PeerId, revoke } from "@arctic/core";
 import { applyDecisions } from "../access/decision.ts";
 import { type Handlers, relayTo, reply } from "../resources/context.ts";
@@ -26,9 +26,9 @@ export const openTicketHandlers: Pick<Handlers, "listTickets" | "deleteTicket"> 
     }
     const listed = openTickets(peer, tickets, clock.now()).tickets.find((ticket) => ticket.id === id);
     if (listed === undefined)
-      throw new Problem("NOT_FOUND", `no open ticket for ${id} is known here: it was used, or is no longer valid`);
+      throw new Refusal("NOT_FOUND", `no open ticket for ${id} is known here: it was used, or is no longer valid`);
     const scope = `${TOPIC[listed.type]}.write` as const;
-    if (!hasScope(call, scope)) throw new Problem("FORBIDDEN", `withdrawing this ticket needs the scope ${scope}`);
+    if (!hasScope(call, scope)) throw new Refusal("FORBIDDEN", `withdrawing this ticket needs the scope ${scope}`);
     const issuer = peer.node.peers.get(listed.issued_by);
     const isOwn = listed.issued_by === peer.identity.peerId;
     const isCutOff = !isOwn && listed.type === "peer" && issuer !== undefined && isDown(issuer);

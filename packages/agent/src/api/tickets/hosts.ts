@@ -1,5 +1,5 @@
 import type { RedeemedShared, TicketTerms } from "@arctic/client/schema";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import {
   admitPeer,
   base64urlFromBytes,
@@ -12,7 +12,7 @@ import {
 } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { OpenTicket } from "../../storage/state/tickets.ts";
-import { problemFromRejection } from "../http/problem.ts";
+import { refusalFromRejection } from "../http/refusals.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { isInviterValid } from "./open-tickets.ts";
 
@@ -75,12 +75,12 @@ function openTicketFor({ context, body, peer }: Call<"redeemTicket">): OpenTicke
   const hash = crypto.sha256(bytesFromBase64url(body.proof) ?? new Uint8Array());
   const ticket = tickets.find(base64urlFromBytes(hash), clock.now());
   if (ticket === undefined || !isInviterValid(peer(), ticket.admission, clock.now()))
-    throw new Problem(
+    throw new Refusal(
       "NOT_FOUND",
       "this ticket is not valid: it was used or withdrawn, or it is more than an hour old",
     );
   if (ticket.host === undefined || ticket.host === body.host) return ticket;
-  throw new Problem("CONFLICT", "another host has used this ticket", { peer_id: ticket.peer_id });
+  throw new Refusal("CONFLICT", "another host has used this ticket", { peer_id: ticket.peer_id });
 }
 
 /** Refuses a joining host whose clock is wrong, before its ticket is used up. */
@@ -88,14 +88,14 @@ export function checkClock(field: string, hostTime: Millis, now: Millis): void {
   if (Math.abs(hostTime - now) <= LIMITS.clockToleranceMs) return;
   const time = rfc3339FromMs(now);
   const message = `${field}: the new host's clock shows ${rfc3339FromMs(hostTime)}, and this peer's ${time}`;
-  throw new Problem("INVALID_REQUEST", message, { time });
+  throw new Refusal("INVALID_REQUEST", message, { time });
 }
 
-/** Returns the records that make the admitted peer a member. Throws Problem if it cannot join now. */
+/** Returns the records that make the admitted peer a member. Throws Refusal if it cannot join now. */
 export function recordsFor(peer: LocalPeer, admission: SignedRecord): readonly SignedRecord[] {
   const records = peer.node.cluster.recordsFor(admission);
   if (records.ok) return records.value;
-  throw problemFromRejection(records.rejection);
+  throw refusalFromRejection(records.rejection);
 }
 
 /** Returns the root that signed this peer's license, limited to this customer for use by a joining host. */
@@ -104,6 +104,6 @@ export function licenseRootOf({ roots, node }: LocalPeer): TicketTerms["license_
   const named = roots.filter((root) => root.key_id === key_id);
   const root = named.find((one) => one.customer_id === customer_id) ?? named[0];
   if (root === undefined)
-    throw new Problem("LICENSE_INVALID", `${key_id}, which signed this peer's license, is not among its license roots`);
+    throw new Refusal("LICENSE_INVALID", `${key_id}, which signed this peer's license, is not among its license roots`);
   return { key_id, public_key: root.public_key, customer_id };
 }

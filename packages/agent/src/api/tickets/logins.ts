@@ -4,7 +4,7 @@
  * log in by itself.
  */
 
-import { clientNames, Problem } from "@arctic/controlplane/agent";
+import { clientNames, Refusal } from "@arctic/controlplane/agent";
 import { base64urlFromBytes, bytesFromBase64url, type ClientId } from "@arctic/core";
 import { applyDecisions } from "../access/decision.ts";
 import { type Handlers, reply } from "../resources/context.ts";
@@ -29,7 +29,7 @@ export const loginHandlers: Pick<Handlers, "createLogin" | "redeemLogin"> = {
     const login = context.tickets.findLogin(hash, context.clock.now());
     const { node, metadata } = peer();
     if (login === undefined || !isInviterValid(peer(), login.credential, context.clock.now()))
-      throw new Problem(
+      throw new Refusal(
         "NOT_FOUND",
         "this ticket is not valid: it was used or withdrawn, it is over an hour old, or the agent has restarted",
       );
@@ -47,7 +47,7 @@ export const loginHandlers: Pick<Handlers, "createLogin" | "redeemLogin"> = {
 };
 
 function cannotSign(): never {
-  throw new Problem(
+  throw new Refusal(
     "SIGNATURE_NEEDED",
     "only the caller knows the new credential's key: use arctic credentials invite",
   );

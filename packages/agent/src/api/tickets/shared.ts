@@ -3,7 +3,7 @@
  * knows it. Each host signs its own admission with the ticket's key. See section 11.5 of docs/internals/protocol.md.
  */
 import type { ListedTicket } from "@arctic/client/schema";
-import { endOfSharedTicket, isDown, isSharedTicket, openSharedTickets, Problem } from "@arctic/controlplane/agent";
+import { endOfSharedTicket, isDown, isSharedTicket, openSharedTickets, Refusal } from "@arctic/controlplane/agent";
 import {
   type Client,
   type ClientId,
@@ -41,13 +41,13 @@ export const sharedTicketHandlers: Pick<Handlers, "createSharedTicket" | "redeem
     requireScopes(call, "creating");
     const now = call.context.clock.now();
     if (Date.parse(expires_at) <= now || Date.parse(expires_at) > LATEST_EXPIRY_MS)
-      throw new Problem("INVALID_REQUEST", `body.expires_at: not between ${rfc3339FromMs(now)} and the year 2100`);
+      throw new Refusal("INVALID_REQUEST", `body.expires_at: not between ${rfc3339FromMs(now)} and the year 2100`);
     requireCurrentMembers(peer);
     const credential = call.decide({ kind: "credential", id, sign: (by) => credentialFor(by, call.body) });
     const { scopes, invite } = (credential as LiveRecord).body ?? {};
     const hasTerms = isJsonObject(invite) && invite.uses === uses && invite.expires_at === expires_at;
     if (!hasTerms || !Array.isArray(scopes) || scopes.length > 0)
-      throw new Problem("INVALID_REQUEST", "X-Arctic-Decision: not a credential without scopes and with these terms");
+      throw new Refusal("INVALID_REQUEST", "X-Arctic-Decision: not a credential without scopes and with these terms");
     const terms = {
       expires_at,
       addresses: addressesFor(peer),
@@ -87,7 +87,7 @@ export function listedSharedTickets(peer: LocalPeer, now: Millis): ListedTicket[
   }));
 }
 
-/** Revokes the ticket's client. The admissions that it has signed stay valid. Throws Problem and StoreError. */
+/** Revokes the ticket's client. The admissions that it has signed stay valid. Throws Refusal and StoreError. */
 export function withdrawSharedTicket(call: Call<"deleteTicket">, ticket: Client): void {
   const peer = call.peer();
   requireScopes(call, "withdrawing");
@@ -102,27 +102,27 @@ export function withdrawSharedTicket(call: Call<"deleteTicket">, ticket: Client)
 
 function requireScopes(call: Call<"createSharedTicket"> | Call<"deleteTicket">, action: string): void {
   if (hasScope(call, "peers.write") && hasScope(call, "credentials.write")) return;
-  throw new Problem("FORBIDDEN", `${action} a shared ticket needs the scopes peers.write and credentials.write`);
+  throw new Refusal("FORBIDDEN", `${action} a shared ticket needs the scopes peers.write and credentials.write`);
 }
 
 function requireCurrentMembers(peer: LocalPeer): void {
   const outdated = peersWithout(peer, "knowsChangeSets");
   if (outdated.length === 0) return;
   const names = outdated.map(({ name }) => name).join(", ");
-  throw new Problem(
+  throw new Refusal(
     "CONFLICT",
     `${names} would not accept the hosts of a shared ticket: upgrade Arctic there, or invite each host on its own`,
     { outdated_peers: outdated },
   );
 }
 
-/** Signs the ticket's credential for a caller that has sent the key's consent. Throws Problem. */
+/** Signs the ticket's credential for a caller that has sent the key's consent. Throws Refusal. */
 function credentialFor(
   { crypto, operator, customerId, now, batch }: Decider,
   { id, uses, expires_at, key }: Call<"createSharedTicket">["body"],
 ): SignedRecord {
   if (key === undefined)
-    throw new Problem("SIGNATURE_NEEDED", "only the caller knows the ticket's key: use arctic peers invite --uses N", {
+    throw new Refusal("SIGNATURE_NEEDED", "only the caller knows the ticket's key: use arctic peers invite --uses N", {
       signing_key_id: operator.keyId,
     });
   const body = { ...key, scopes: [], created_at: rfc3339FromMs(now), invite: { uses, expires_at } };
@@ -142,13 +142,13 @@ function addressesFor(peer: LocalPeer): string[] {
   return [...new Set([...peer.announcedAddresses(), ...others])];
 }
 
-/** Returns the request's admission and the ticket that signed it. Throws Problem. */
+/** Returns the request's admission and the ticket that signed it. Throws Refusal. */
 function signedAdmissionIn(call: Call<"redeemSharedTicket">): { admission: SignedRecord; ticket: Client } {
   const verified = verifyRecord(call.context.crypto, call.body.admission);
   if (!verified.ok || verified.value.kind !== "admission" || !isId("peer", verified.value.id))
-    throw new Problem("INVALID_REQUEST", "body.admission: not a signed admission");
+    throw new Refusal("INVALID_REQUEST", "body.admission: not a signed admission");
   const ticket = sharedTicketOf(call.peer(), verified.value.owner);
-  if (ticket === undefined) throw new Problem("NOT_FOUND", "this peer does not know the ticket");
+  if (ticket === undefined) throw new Refusal("NOT_FOUND", "this peer does not know the ticket");
   return { admission: verified.value, ticket };
 }
 
@@ -157,16 +157,16 @@ function checkOpen({ node }: LocalPeer, ticket: Client, now: Millis): void {
   const isReplaced = (clients.key(ticket.clientId)?.opensUntil ?? 0) <= now;
   const reason = isReplaced ? "withdrawn" : endOfSharedTicket(clients, ticket, now);
   if (reason === "expired")
-    throw new Problem("FORBIDDEN", `the ticket expired at ${ticket.invite?.expires_at}`, { reason });
+    throw new Refusal("FORBIDDEN", `the ticket expired at ${ticket.invite?.expires_at}`, { reason });
   if (reason === "withdrawn")
-    throw new Problem("FORBIDDEN", "the ticket was withdrawn, or the operator that created it was revoked", { reason });
+    throw new Refusal("FORBIDDEN", "the ticket was withdrawn, or the operator that created it was revoked", { reason });
 }
 
-/** Admits the host at once, so that the next request counts it. Returns the host's records. Throws Problem and StoreError. */
+/** Admits the host at once, so that the next request counts it. Returns the host's records. Throws Refusal and StoreError. */
 function admit(peer: LocalPeer, ticket: Client, admission: SignedRecord): readonly SignedRecord[] {
   const { uses, uses_left } = usesOf(peer, ticket);
   if (uses_left === 0)
-    throw new Problem("FORBIDDEN", `the ticket is used up: it has admitted ${uses} of ${uses} hosts`, {
+    throw new Refusal("FORBIDDEN", `the ticket is used up: it has admitted ${uses} of ${uses} hosts`, {
       reason: "used",
     });
   const records = recordsFor(peer, admission);
@@ -180,7 +180,7 @@ function repeatedFor(peer: LocalPeer, { id, owner }: SignedRecord): readonly Sig
   const held = registry.get("admission", owner, id);
   const credential = credentialOf(peer, owner);
   if (held === undefined || credential === undefined || peer.bodyOf(id as PeerId) !== undefined)
-    throw new Problem("CONFLICT", `a host with the same keys has joined already, as ${id}`, { reason: "joined" });
+    throw new Refusal("CONFLICT", `a host with the same keys has joined already, as ${id}`, { reason: "joined" });
   return [...recordsFor(peer, credential), held];
 }
 

@@ -1,9 +1,9 @@
 /** Serves clusters of 0.1: the API's side of `arctic cluster upgrade`. */
 import type { BodyOf, OperationName, ReplyOf } from "@arctic/client/schema";
 import { oldHashOf, proofOfOldHash } from "@arctic/client/signing";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import { type Crypto, founderOf, type Millis, operatorKeyFrom, recordKey, type SignedRecord } from "@arctic/core";
-import { throwIfRejected } from "../../api/http/problem.ts";
+import { throwIfRejected } from "../../api/http/refusals.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { awaitsUpgrade, confirmedDecisions, oldAdminHashes, oldPeersOf } from "../old-decisions.ts";
 
@@ -16,16 +16,16 @@ const BEFORE_UPGRADE: ReadonlySet<OperationName> = new Set([
   "upgradeCluster",
 ]);
 
-/** Throws Problem if the operation has to wait for the upgrade, or if it is an upgrade that this host does not need. */
+/** Throws Refusal if the operation has to wait for the upgrade, or if it is an upgrade that this host does not need. */
 export function checkUpgradeState(peer: LocalPeer | undefined, name: OperationName): void {
   const isWaiting = peer !== undefined && awaitsUpgrade(peer.metadata);
   if (isWaiting && !BEFORE_UPGRADE.has(name))
-    throw new Problem("CONFLICT", "this host was upgraded from 0.1: run arctic cluster upgrade once, then try again");
+    throw new Refusal("CONFLICT", "this host was upgraded from 0.1: run arctic cluster upgrade once, then try again");
   if (!isWaiting && name === "upgradeCluster")
-    throw new Problem("CONFLICT", "this host needs no upgrade: its cluster already has operators");
+    throw new Refusal("CONFLICT", "this host needs no upgrade: its cluster already has operators");
 }
 
-/** Returns the peers that this peer knew under 0.1. Throws Problem unless the caller proves that it was an admin. */
+/** Returns the peers that this peer knew under 0.1. Throws Refusal unless the caller proves that it was an admin. */
 export function surveyUpgrade(
   { metadata, node }: LocalPeer,
   body: BodyOf<"surveyUpgrade">,
@@ -39,13 +39,13 @@ export function surveyUpgrade(
   return { peers: oldPeersOf(metadata), ...(isUpgraded ? { cluster_id: node.cluster.id } : {}) };
 }
 
-/** Founds the cluster again, with the key that follows from an admin's secret. Throws Problem and StoreError. */
+/** Founds the cluster again, with the key that follows from an admin's secret. Throws Refusal and StoreError. */
 export function upgradeCluster(crypto: Crypto, peer: LocalPeer, body: BodyOf<"upgradeCluster">, now: Millis): void {
   const { metadata } = peer;
   if (!oldAdminHashes(metadata, now).includes(oldHashOf(body.client_secret))) throw notAnOldAdmin();
   const operator = operatorKeyFrom(crypto, body.client_secret, { clientId: founderOf(body.cluster_id) });
   if (operator.keyId !== operator.clientId)
-    throw new Problem("INVALID_REQUEST", "body.cluster_id: not the cluster that this secret founds");
+    throw new Refusal("INVALID_REQUEST", "body.cluster_id: not the cluster that this secret founds");
   const own = confirmedDecisions(
     { crypto, operator, customerId: metadata.customer_id, now },
     body.client_secret,
@@ -58,6 +58,6 @@ export function upgradeCluster(crypto: Crypto, peer: LocalPeer, body: BodyOf<"up
   throwIfRejected(peer.upgrade(body.cluster_id, records));
 }
 
-function notAnOldAdmin(): Problem {
-  return new Problem("UNAUTHORIZED", "this is not the secret of an admin credential from before the upgrade");
+function notAnOldAdmin(): Refusal {
+  return new Refusal("UNAUTHORIZED", "this is not the secret of an admin credential from before the upgrade");
 }

@@ -1,3 +1,5 @@
+/** Sends the host's plan to the data plane, and reads back what the data plane has observed. */
+
 import type { PeerId } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { backoffMs } from "@arctic/core/internal/pacing";

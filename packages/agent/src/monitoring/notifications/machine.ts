@@ -43,7 +43,7 @@ export interface Saved {
   readonly queue: Batch;
 }
 
-export interface Failure {
+export interface DeliveryFailure {
   /** The facts contain no part of the URL. */
   readonly fault: Fault;
   /** False if the receiver sent no HTTP answer. */
@@ -64,13 +64,13 @@ export interface State {
   /** A lower limit for the events of a message, which holds from a refusal until the queue is empty. */
   readonly maxEvents?: number | undefined;
   /** The latest of the consecutive failures, and their number. */
-  readonly failure?: (Failure & { readonly count: number }) | undefined;
+  readonly failure?: (DeliveryFailure & { readonly count: number }) | undefined;
 }
 
 export type Input =
   | { readonly type: "observed"; readonly observation: Observation }
   | { readonly type: "delivered" }
-  | { readonly type: "failed"; readonly failure: Failure }
+  | { readonly type: "failed"; readonly failure: DeliveryFailure }
   | { readonly type: "test_delivered" }
   /** The caller has cancelled the post to the previous URL, and reports no outcome for it. */
   | { readonly type: "url_changed" };
@@ -144,13 +144,13 @@ function delivered(state: State, { elapsedMs }: Now): State {
   return { ...state, queue: rest, posted: undefined, maxEvents, failure: undefined, dueAtMs };
 }
 
-function isRefusal({ failure: earlier }: State, { status = 0 }: Failure): boolean {
+function isRefusal({ failure: earlier }: State, { status = 0 }: DeliveryFailure): boolean {
   if (status !== FORBIDDEN.status) return REFUSING_STATUSES.includes(status);
   return earlier?.status === status && earlier.count >= FORBIDDEN.attempts;
 }
 
 /** Halves a refused message, because it may be too large. Drops an event that is refused alone, and reports the failure. */
-function refused(state: State, failure: Failure, { elapsedMs }: Now): State {
+function refused(state: State, failure: DeliveryFailure, { elapsedMs }: Now): State {
   const { queue, posted } = state;
   if (posted === undefined) return state;
   const next = { ...state, posted: undefined, dueAtMs: elapsedMs + NEXT_PART_MS };
@@ -160,7 +160,7 @@ function refused(state: State, failure: Failure, { elapsedMs }: Now): State {
   return { ...next, queue: rest, maxEvents: undefined, failure: { ...failure, count } };
 }
 
-function failed(state: State, failure: Failure, { elapsedMs, wallMs }: Now): State {
+function failed(state: State, failure: DeliveryFailure, { elapsedMs, wallMs }: Now): State {
   const count = (state.failure?.count ?? 0) + 1;
   const pauseMs = backoffMs(count - 1, FIRST_RETRY_MS, LONGEST_RETRY_MS);
   const waitMs = Math.max(pauseMs, Math.min(failure.retryAfterMs ?? 0, LONGEST_RETRY_AFTER_MS));

@@ -48,7 +48,7 @@ export function textOf(message: Message, quoting: Quoting): string {
   const ended = rest.filter(({ status }) => status === "ended").length;
   if (rest.length > 0)
     lines.push(`More problems: ${rest.length - ended} started, ${ended} ended. See the current ones: arctic status`);
-  if (dropped > 0) lines.push(`Left out, because they ended before the webhook worked again: ${dropped}.`);
+  if (dropped > 0) lines.push(`Omitted, because they were resolved while the webhook was down: ${dropped}.`);
   if (refused > 0) lines.push(`Earlier events that this webhook refused: ${refused}. See arctic status.`);
   return lines.join("\n");
 }

@@ -6,11 +6,11 @@ import type { Clock } from "../../base/host/clock.ts";
 import { AGENT_VERSION } from "../../base/host/version.ts";
 import { ProxyFailure, sendRequest } from "../../base/transport/outgoing-http.ts";
 import type { Post } from "./formats.ts";
-import type { Failure } from "./machine.ts";
+import type { DeliveryFailure } from "./machine.ts";
 
 export interface Outcome {
   /** Absent if the receiver accepted the message. */
-  readonly failure?: Failure;
+  readonly failure?: DeliveryFailure;
   /** Absent if the receiver did not answer. `text` is the start of its body. */
   readonly answer?: { readonly status: number; readonly text: string };
 }

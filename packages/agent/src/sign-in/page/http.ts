@@ -3,7 +3,7 @@ import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
 import { PAGE_REFUSALS, type PageRefusalCode } from "@arctic/client/internal";
 import { plainAddress } from "../../base/transport/address.ts";
-import { Refusal } from "../refusal.ts";
+import { SignInRefusal } from "../refusal.ts";
 
 export interface Reply {
   readonly status: number;
@@ -64,12 +64,12 @@ export function addressOf({ headers, socket }: IncomingMessage, isBehindProxy: b
   return plainAddress(isIP(forwarded) === 0 ? (socket.remoteAddress ?? "") : forwarded);
 }
 
-/** Throws Refusal if the request announces a body that no route needs. */
+/** Throws SignInRefusal if the request announces a body that no route needs. */
 export function checkSize({ headers }: IncomingMessage): void {
   if (Number(headers["content-length"] ?? 0) > MAX_BODY_BYTES) throw tooLarge();
 }
 
-/** Returns the JSON object in the body. An empty body counts as an empty object. Throws Refusal. */
+/** Returns the JSON object in the body. An empty body counts as an empty object. Throws SignInRefusal. */
 export async function readObject(request: IncomingMessage): Promise<Readonly<Record<string, unknown>>> {
   let bytes = Buffer.alloc(0);
   for await (const chunk of request.iterator({ destroyOnReturn: false })) {
@@ -79,12 +79,12 @@ export async function readObject(request: IncomingMessage): Promise<Readonly<Rec
   try {
     return { ...JSON.parse(bytes.toString() || "{}") };
   } catch {
-    throw new Refusal("request_invalid", "the body is not JSON");
+    throw new SignInRefusal("request_invalid", "the body is not JSON");
   }
 }
 
-function tooLarge(): Refusal {
-  return new Refusal("request_too_large", `the body has more than ${MAX_BODY_BYTES} bytes`);
+function tooLarge(): SignInRefusal {
+  return new SignInRefusal("request_too_large", `the body has more than ${MAX_BODY_BYTES} bytes`);
 }
 
 /** A cookie that only the page's server can read. */

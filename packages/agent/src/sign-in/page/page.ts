@@ -13,7 +13,7 @@ import { OwnDevices } from "../people/own-devices.ts";
 import { errorCodeFrom, ProviderFailure, withoutSecrets } from "../provider/failure.ts";
 import type { Attempt, SignedIn } from "../provider/openid.ts";
 import type { Provider } from "../provider/provider.ts";
-import { Refusal } from "../refusal.ts";
+import { SignInRefusal } from "../refusal.ts";
 import {
   addressOf,
   BASE_HEADERS,
@@ -26,7 +26,7 @@ import {
   refusalReply,
 } from "./http.ts";
 import { RateLimit } from "./rate-limit.ts";
-import { randomToken, SESSION_SECONDS, type Session, type Sessions, SIGN_IN_SECONDS } from "./sessions.ts";
+import { type BrowserSession, randomToken, SESSION_SECONDS, type Sessions, SIGN_IN_SECONDS } from "./sessions.ts";
 import type { Trials } from "./trials.ts";
 
 export interface PageParts {
@@ -53,7 +53,7 @@ interface Visit {
   readonly path: string;
   readonly query: URLSearchParams;
   readonly cookies: { readonly browser: Cookie; readonly session: Cookie };
-  readonly session: Session | undefined;
+  readonly session: BrowserSession | undefined;
 }
 
 const CODE_BY_CAUSE: Partial<Record<ProviderFailure["facts"]["cause"], PageRefusalCode>> = {
@@ -116,7 +116,7 @@ export class Page {
   async #route(visit: Visit): Promise<Reply> {
     const { request, path, address, session } = visit;
     if (!this.#requests.take(session?.personId ?? sourceOf(address), this.#nowMs()))
-      throw new Refusal("too_many_requests", "the client has exceeded the request rate limit");
+      throw new SignInRefusal("too_many_requests", "the client has exceeded the request rate limit");
     checkSize(request);
     if (path.startsWith("/api/")) return this.#api(visit);
     const isRead = request.method === "GET" || request.method === "HEAD";
@@ -124,7 +124,7 @@ export class Page {
     if (request.method === "GET" && path === "/login") return this.#login(visit);
     if (request.method === "GET" && path === "/callback") return this.#callback(visit);
     const file = isRead ? this.#parts.files.at(path) : undefined;
-    if (file === undefined) throw new Refusal("not_found", "the page has no such path");
+    if (file === undefined) throw new SignInRefusal("not_found", "the page has no such path");
     return { status: 200, headers: file.headers, body: file.bytes };
   }
 
@@ -132,7 +132,7 @@ export class Page {
     const { sessions, trials, provider, delegation } = this.#parts;
     const test = trials.find(query.get("test") ?? "");
     if (query.has("test") && test?.is_finished !== false)
-      throw new Refusal("sign_in_expired", "the test is unknown, used or expired");
+      throw new SignInRefusal("sign_in_expired", "the test is unknown, used or expired");
     // A browser keeps its cookie, so that sign-ins in two tabs both work.
     const browser = cookies.browser.read(request) ?? randomToken();
     const attempt = sessions.begin(browser, sourceOf(address), `${url}/callback`, test);
@@ -169,7 +169,7 @@ export class Page {
     const error = errorCodeFrom(query.get("error"));
     const description = withoutSecrets(query.get("error_description") ?? "", []);
     const code = /^(invalid|unauthorized|unsupported)_/.test(error) ? "provider_misconfigured" : "sign_in_denied";
-    throw new Refusal(code, `the provider answered ${error} ${JSON.stringify(description)}`);
+    throw new SignInRefusal(code, `the provider answered ${error} ${JSON.stringify(description)}`);
   }
 
   async #finishTest(test: SignInTest, signIn: Promise<SignedIn>): Promise<Reply> {
@@ -178,7 +178,7 @@ export class Page {
     return { status: 200, headers: { "content-type": "text/plain; charset=utf-8" }, body };
   }
 
-  async #describe(session: Session): Promise<PageSession> {
+  async #describe(session: BrowserSession): Promise<PageSession> {
     const { peer, statesOf } = this.#parts;
     const own = peer.policy.allDevices.filter(
       ({ person, peer_id }) => person?.id === session.personId && peer_id === peer.identity.peerId,
@@ -189,21 +189,21 @@ export class Page {
 
   async #api(visit: Visit): Promise<Reply> {
     const { request, path, session, cookies } = visit;
-    if (session === undefined) throw new Refusal("signed_out", "the request has no session");
+    if (session === undefined) throw new SignInRefusal("signed_out", "the request has no session");
     if (request.method === "GET" && path === "/api/me") return json(200, await this.#describe(session));
-    if (request.method === "GET") throw new Refusal("not_found", "the page has no such path");
+    if (request.method === "GET") throw new SignInRefusal("not_found", "the page has no such path");
     if (request.headers["x-csrf-token"] !== session.csrfToken)
-      throw new Refusal("request_forged", "the request lacks the session's CSRF token");
+      throw new SignInRefusal("request_forged", "the request lacks the session's CSRF token");
     if (request.method !== "POST" || path !== "/api/logout") return this.#change(visit, session);
     this.#parts.sessions.close(session.id);
     return { status: 204, headers: { "set-cookie": cookies.session.header("", 0) } };
   }
 
-  async #change({ request, path, address }: Visit, session: Session): Promise<Reply> {
+  async #change({ request, path, address }: Visit, session: BrowserSession): Promise<Reply> {
     const { log } = this.#parts;
     const person = session.personId;
     if (!this.#changes.take(person, this.#nowMs()))
-      throw new Refusal("too_many_requests", "the person has exceeded the rate limit for changes");
+      throw new SignInRefusal("too_many_requests", "the person has exceeded the rate limit for changes");
     const body = await readObject(request);
     const [, label, ending] = /^\/api\/devices\/([^/]+)(\/file)?$/.exec(path) ?? [];
     const devices = this.#devicesOf(session);
@@ -214,21 +214,22 @@ export class Page {
     }
     const isNew = path === "/api/devices";
     if (request.method !== "POST" || (!isNew && ending === undefined))
-      throw new Refusal("not_found", "the page has no such path");
+      throw new SignInRefusal("not_found", "the page has no such path");
     const file = isNew ? devices.add(body.label, body.public_key) : devices.reissue(label ?? "", body.public_key);
     const fields = { person, device: file.name, public_key: file.public_key, address };
     log.info(isNew ? "sign_in.device_added" : "sign_in.file_issued", fields);
     return json(isNew ? 201 : 200, file);
   }
 
-  #devicesOf({ personId }: Session): OwnDevices {
+  #devicesOf({ personId }: BrowserSession): OwnDevices {
     const { peer, directory, delegation } = this.#parts;
     this.#checkOpen();
     return new OwnDevices(peer, directory, delegation(), personId);
   }
 
   #checkOpen(): void {
-    if (!this.#parts.isOpen()) throw new Refusal("gateway_unavailable", "the delegation changed during the request");
+    if (!this.#parts.isOpen())
+      throw new SignInRefusal("gateway_unavailable", "the delegation changed during the request");
   }
 
   #refuse({ request, address, url, path, session }: Visit, error: unknown): Reply {
@@ -251,7 +252,7 @@ export class Page {
 }
 
 function codeOf(error: unknown): PageRefusalCode {
-  if (error instanceof Refusal) return error.code;
+  if (error instanceof SignInRefusal) return error.code;
   if (error instanceof ProviderFailure) return CODE_BY_CAUSE[error.facts.cause] ?? "provider_misconfigured";
   return "gateway_unavailable";
 }

@@ -4,9 +4,9 @@ import { randomBytes } from "node:crypto";
 import type { SignInTest } from "@arctic/client/schema";
 import type { Clock } from "../../base/host/clock.ts";
 import type { Attempt } from "../provider/openid.ts";
-import { Refusal } from "../refusal.ts";
+import { SignInRefusal } from "../refusal.ts";
 
-export interface Session {
+export interface BrowserSession {
   readonly id: string;
   readonly personId: string;
   readonly csrfToken: string;
@@ -37,7 +37,7 @@ export class Sessions {
   readonly #clock: Clock;
   /** Both maps list the oldest first. */
   readonly #pendingByState = new Map<string, Pending>();
-  readonly #sessionById = new Map<string, Session>();
+  readonly #sessionById = new Map<string, BrowserSession>();
   /** When the latest session of each person ends. */
   readonly #latestByPerson = new Map<string, { readonly endsAtMs: number }>();
 
@@ -45,12 +45,12 @@ export class Sessions {
     this.#clock = clock;
   }
 
-  /** Begins a sign-in. Throws Refusal if too many are unfinished. */
+  /** Begins a sign-in. Throws SignInRefusal if too many are unfinished. */
   begin(browser: string, source: string, redirectUri: string, test?: SignInTest): Attempt {
     const all = this.#unexpired(this.#pendingByState);
     const fromSource = [...all.values()].filter((one) => one.source === source).length;
     if (all.size >= MAX_PENDING || fromSource >= MAX_PENDING_PER_SOURCE)
-      throw new Refusal(
+      throw new SignInRefusal(
         "too_many_sign_ins",
         `${all.size} sign-ins are unfinished, ${fromSource} of them from this address`,
       );
@@ -65,17 +65,20 @@ export class Sessions {
     return attempt;
   }
 
-  /** Ends a sign-in, so that its state works only once. Throws Refusal unless this browser began it. */
+  /** Ends a sign-in, so that its state works only once. Throws SignInRefusal unless this browser began it. */
   finish(state: string, browser: string | undefined): Pending {
     const pending = this.#unexpired(this.#pendingByState).get(state);
-    if (pending === undefined) throw new Refusal("sign_in_expired", "the state is unknown, used or expired");
+    if (pending === undefined) throw new SignInRefusal("sign_in_expired", "the state is unknown, used or expired");
     this.#pendingByState.delete(state);
     if (pending.browser !== browser)
-      throw new Refusal("sign_in_expired", "the sign-in began in another browser, or at another address of the page");
+      throw new SignInRefusal(
+        "sign_in_expired",
+        "the sign-in began in another browser, or at another address of the page",
+      );
     return pending;
   }
 
-  open(personId: string): Session {
+  open(personId: string): BrowserSession {
     const own = [...this.#unexpired(this.#sessionById).values()].filter((one) => one.personId === personId);
     for (const { id } of own.slice(0, 1 - MAX_SESSIONS_PER_PERSON)) this.close(id);
     const endsAtMs = this.#clock.elapsedMs() + SESSION_SECONDS * 1000;
@@ -86,7 +89,7 @@ export class Sessions {
     return session;
   }
 
-  find(id: string | undefined): Session | undefined {
+  find(id: string | undefined): BrowserSession | undefined {
     return this.#unexpired(this.#sessionById).get(id ?? "");
   }
 

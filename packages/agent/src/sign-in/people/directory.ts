@@ -5,7 +5,7 @@ import { COMMON_LEASE_ID, DELEGATION_LIMITS, ENROLMENTS, peopleIn } from "@arcti
 import type { Log } from "../../base/host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Identity } from "../provider/claims.ts";
-import { Refusal } from "../refusal.ts";
+import { SignInRefusal } from "../refusal.ts";
 import { DeviceLog } from "./device-log.ts";
 import { ageEndOf, isRefused, isRenewed, planLeases, RETRY_REFUSED_MS, type Renewal } from "./leases.ts";
 import { lockOutFaults } from "./lock-outs.ts";
@@ -29,7 +29,7 @@ export function withdrawEverybody(peer: LocalPeer): void {
 
 /**
  * This gateway's people and their leases. It keeps no copy: the records are the truth, and the store adds the renewals.
- * A method that writes throws if the disk fails, and throws Refusal if the records are full.
+ * A method that writes throws if the disk fails, and throws SignInRefusal if the records are full.
  */
 export class Directory {
   readonly deviceLog: DeviceLog;
@@ -110,13 +110,13 @@ export class Directory {
     return this.#parts.store.renewals.get(id);
   }
 
-  /** Throws Refusal if an operator has blocked the person. */
+  /** Throws SignInRefusal if an operator has blocked the person. */
   checkNotBlocked(id: string): void {
     if (this.#parts.peer.policy.blocks.some(({ name }) => name === id))
-      throw new Refusal("blocked", `an operator has blocked the person ${id}`);
+      throw new SignInRefusal("blocked", `an operator has blocked the person ${id}`);
   }
 
-  /** Gives a lease to a person who has signed in. Throws Refusal if the person may not have one. */
+  /** Gives a lease to a person who has signed in. Throws SignInRefusal if the person may not have one. */
   admit(identity: Identity, refreshToken: string | undefined): void {
     const { id, name = id, groups } = identity;
     this.checkNotBlocked(id);
@@ -131,7 +131,7 @@ export class Directory {
     if (known !== undefined || groups.length > 0)
       this.publish(this.#decided(known ?? { id, name, groups, until: undefined, devices: [] }));
     if (groups.length === 0)
-      throw new Refusal(
+      throw new SignInRefusal(
         "no_group",
         `no claim of ${name} (${id}) matches a group of the delegation. The provider sent ${identity.received}`,
       );
@@ -211,7 +211,7 @@ export class Directory {
       issuer,
       ...(policy.delegationStamp && { delegation: policy.delegationStamp }),
     });
-    if (bodies === undefined) throw new Refusal("gateway_full", "the gateway's records are full: add a gateway");
+    if (bodies === undefined) throw new SignInRefusal("gateway_full", "the gateway's records are full: add a gateway");
     // People leave the common lease before it advances.
     for (const [id, body] of bodies) write(peer, id, body);
     if (common !== roster.common) write(peer, COMMON_LEASE_ID, { until: common });
@@ -269,7 +269,7 @@ export class Directory {
     try {
       this.publish(this.#decided({ ...entry, name, groups }));
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof SignInRefusal)) throw error;
       // The loss of a group needs no room.
       this.publish(this.#decided({ ...entry, groups: entry.groups.filter((group) => groups.includes(group)) }));
     }

@@ -6,28 +6,28 @@ import { type Delegation, freeAddress } from "@arctic/core/access";
 import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { ENROLMENTS, peopleIn } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Refusal } from "../refusal.ts";
+import { SignInRefusal } from "../refusal.ts";
 
-/** Throws Refusal unless this is a WireGuard public key in base64url that is neither in use nor revoked. */
+/** Throws SignInRefusal unless this is a WireGuard public key in base64url that is neither in use nor revoked. */
 export function checkNewKey(peer: LocalPeer, key: unknown): asserts key is string {
   if (typeof key !== "string" || !/^[\w-]{42}[AEIMQUYcgkosw048]$/.test(key) || hasSmallOrder(key))
-    throw new Refusal("key_invalid", "the public key is not an X25519 key in base64url");
-  if (peer.policy.hasEnded(key)) throw new Refusal("key_taken", `the key ${key} is revoked`);
+    throw new SignInRefusal("key_invalid", "the public key is not an X25519 key in base64url");
+  if (peer.policy.hasEnded(key)) throw new SignInRefusal("key_taken", `the key ${key} is revoked`);
   const gateways = [peer.identity, ...peer.otherMembers()].flatMap(
     ({ peerId }) => deviceServiceOf(peer.bodyOf(peerId)) ?? [],
   );
   if ([...knownDevices(peer), ...gateways].some(({ public_key }) => public_key === key))
-    throw new Refusal("key_taken", `the key ${key} is in use`);
+    throw new SignInRefusal("key_taken", `the key ${key} is in use`);
 }
 
-/** Returns an unused address in the delegation's range. Throws Refusal if there is none. */
+/** Returns an unused address in the delegation's range. Throws SignInRefusal if there is none. */
 export function newAddress(peer: LocalPeer, { range, gateways }: Delegation): string {
   const unchanged = { networks: [], devices: [], rules: [], servers: [], domains: [], reportedLans: [] };
   const reserved = reservedAddresses({ present: peer.policy, ...unchanged });
   const taken = new Set([...knownDevices(peer).map(({ address }) => address), ...reserved]);
   const share = { rank: gateways.findIndex(({ peer_id }) => peer_id === peer.identity.peerId), of: gateways.length };
   const address = freeAddress(parseCidr(range) as Cidr, taken, share, randomInt(2 ** 32));
-  if (address === undefined) throw new Refusal("gateway_full", `the range ${range} has no free address`);
+  if (address === undefined) throw new SignInRefusal("gateway_full", `the range ${range} has no free address`);
   return address;
 }
 

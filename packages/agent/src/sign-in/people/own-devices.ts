@@ -7,13 +7,13 @@ import { rfc3339FromMs } from "@arctic/core";
 import type { AnyDevice, Delegation, Person } from "@arctic/core/access";
 import { enrolledNameOf, isDeviceLabel } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { Refusal } from "../refusal.ts";
+import { SignInRefusal } from "../refusal.ts";
 import type { Directory } from "./directory.ts";
 import { isRenewed } from "./leases.ts";
 import { checkNewKey, isInRange, newAddress } from "./new-device.ts";
 import type { Entry, OwnDevice } from "./roster.ts";
 
-/** What one person sees and does on the page. The constructor and all methods throw Refusal. */
+/** What one person sees and does on the page. The constructor and all methods throw SignInRefusal. */
 export class OwnDevices {
   readonly #peer: LocalPeer;
   readonly #directory: Directory;
@@ -25,7 +25,7 @@ export class OwnDevices {
     directory.checkNotBlocked(personId);
     const entry = directory.roster.entryById.get(personId);
     const person = peer.policy.people.find(({ id, peer_id }) => id === personId && peer_id === peer.identity.peerId);
-    if (entry === undefined || person === undefined) throw new Refusal("signed_out", "the person has no entry");
+    if (entry === undefined || person === undefined) throw new SignInRefusal("signed_out", "the person has no entry");
     this.#peer = peer;
     this.#directory = directory;
     this.#delegation = delegation;
@@ -59,12 +59,12 @@ export class OwnDevices {
   add(label: unknown, public_key: unknown): PageFile {
     this.#checkLease();
     if (typeof label !== "string" || !isDeviceLabel(label))
-      throw new Refusal("label_invalid", "the label is not valid");
+      throw new SignInRefusal("label_invalid", "the label is not valid");
     const all = [...this.#entry.devices, ...this.#elsewhere()];
     if (all.some((device) => device.label === label))
-      throw new Refusal("label_taken", `the person already has a device named ${label}`);
+      throw new SignInRefusal("label_taken", `the person already has a device named ${label}`);
     if (all.length >= this.#delegation.devices_per_person)
-      throw new Refusal("device_limit", `the person has ${all.length} devices`);
+      throw new SignInRefusal("device_limit", `the person has ${all.length} devices`);
     checkNewKey(this.#peer, public_key);
     const address = newAddress(this.#peer, this.#delegation);
     const enrolled_at = Math.floor(this.#peer.clock.now() / 1000);
@@ -75,7 +75,7 @@ export class OwnDevices {
   reissue(label: string, key: unknown): PageFile {
     this.#checkLease();
     const device = this.#find(label);
-    if (this.#isSuspended(device)) throw new Refusal("device_suspended", `the device ${label} is suspended`);
+    if (this.#isSuspended(device)) throw new SignInRefusal("device_suspended", `the device ${label} is suspended`);
     if (key !== undefined && key !== device.public_key) checkNewKey(this.#peer, key);
     const keepsAddress = isInRange(device.address, this.#delegation) && typeof this.#inForce(device) !== "string";
     const address = keepsAddress ? device.address : newAddress(this.#peer, this.#delegation);
@@ -95,14 +95,17 @@ export class OwnDevices {
     const files = this.#files();
     if (this.#isSuspended(device)) {
       this.#directory.publish(this.#entry);
-      throw new Refusal("device_suspended", `the deleted device ${device.label} was suspended`);
+      throw new SignInRefusal("device_suspended", `the deleted device ${device.label} was suspended`);
     }
     const tunnel = typeof found === "string" ? undefined : files.tunnelOf(found);
     if (typeof found === "string" || tunnel === undefined) {
       this.#directory.publish(this.#entry);
       throw typeof found === "string"
-        ? new Refusal("device_unusable", `the device ${device.label} would have no effect: ${found}`)
-        : new Refusal("gateway_unavailable", "this gateway serves no devices: check its data plane with arctic doctor");
+        ? new SignInRefusal("device_unusable", `the device ${device.label} would have no effect: ${found}`)
+        : new SignInRefusal(
+            "gateway_unavailable",
+            "this gateway serves no devices: check its data plane with arctic doctor",
+          );
     }
     const ended = this.#entry.devices.find((one) => one.label === device.label && one.public_key !== device.public_key);
     this.#directory.deviceLog.append(this.#entry.id, { added: device, ended });
@@ -118,7 +121,7 @@ export class OwnDevices {
       this.#put({ ...device, file });
       return true;
     } catch (error) {
-      if (!(error instanceof Refusal)) throw error;
+      if (!(error instanceof SignInRefusal)) throw error;
       this.#put({ ...device, file: undefined });
       return false;
     }
@@ -180,7 +183,7 @@ export class OwnDevices {
 
   #find(label: string): OwnDevice {
     const device = this.#entry.devices.find((one) => one.label === label);
-    if (device === undefined) throw new Refusal("device_unknown", "the person has no device with this label");
+    if (device === undefined) throw new SignInRefusal("device_unknown", "the person has no device with this label");
     return device;
   }
 
@@ -189,7 +192,7 @@ export class OwnDevices {
   }
 
   #checkLease(): void {
-    if (!this.#person.has_lease) throw new Refusal("lease_ended", "the person has no lease");
+    if (!this.#person.has_lease) throw new SignInRefusal("lease_ended", "the person has no lease");
   }
 }
 

@@ -196,7 +196,7 @@ function deleteOldest(database: DatabaseSync): number {
        RETURNING at, octet_length(document) AS bytes, document ->> '$.batch.id' AS batch`,
     )
     .get();
-  if (deleted === undefined) throw new Error("the history counts more bytes than it has");
+  if (deleted === undefined) throw new Error("the history is shorter than its header says");
   // A command that has lost a step is incomplete, so move the history's start past its next step.
   const nextStep = database
     .prepare(

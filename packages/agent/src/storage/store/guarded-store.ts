@@ -10,7 +10,7 @@ import { isRestriction, StoreError } from "@arctic/core/host";
 import type { Clock } from "../../base/host/clock.ts";
 import { type Log, messageOf } from "../../base/host/log.ts";
 import type { Reserve } from "./reserve.ts";
-import type { Change, Snapshot, Store } from "./store.ts";
+import type { Snapshot, Store, StoreChange } from "./store.ts";
 
 const RETRY_EVERY_MS = 5_000;
 
@@ -81,7 +81,7 @@ export class GuardedStore implements Store {
     return first ?? this.#options.store.load();
   }
 
-  commit(change: Change): void {
+  commit(change: StoreChange): void {
     const measure = this.#stopwatch();
     const isStored = this.#tryWhileFree(change, () => this.#options.store.commit(change));
     if (!isStored && isHintsOnly(change)) this.#deferred.add(change);
@@ -90,7 +90,7 @@ export class GuardedStore implements Store {
     measure();
   }
 
-  write(change: Change): void {
+  write(change: StoreChange): void {
     if (!this.#tryWhileFree(change, () => this.#options.store.write(change))) this.#writeWhileFull(change);
     this.#flags = change.flags ?? this.#flags;
   }
@@ -128,7 +128,7 @@ export class GuardedStore implements Store {
   }
 
   /** Runs `keep` unless writes are refused. Returns false if the disk refuses writes. */
-  #tryWhileFree(change: Change, keep: () => void): boolean {
+  #tryWhileFree(change: StoreChange, keep: () => void): boolean {
     this.#first = undefined;
     this.#self = change.metadata?.peer_id ?? this.#self;
     try {
@@ -140,7 +140,7 @@ export class GuardedStore implements Store {
     return this.#refusal === undefined;
   }
 
-  #writeWhileFull(change: Change): void {
+  #writeWhileFull(change: StoreChange): void {
     const isUrgent = change.records?.some((record) => record.owner === this.#self || isRestriction(record));
     try {
       if (isUrgent === true || change.license !== undefined) this.#commitWhileFull(change);
@@ -151,7 +151,7 @@ export class GuardedStore implements Store {
     }
   }
 
-  #commitWhileFull(change: Change): void {
+  #commitWhileFull(change: StoreChange): void {
     try {
       this.#options.store.commit(change);
     } catch (error) {
@@ -190,7 +190,7 @@ export class GuardedStore implements Store {
 }
 
 /** True for a change that no operator relies on. */
-function isHintsOnly(change: Change): boolean {
+function isHintsOnly(change: StoreChange): boolean {
   return Object.keys(change).every((part) => part === "book" || part === "forget");
 }
 
@@ -210,7 +210,7 @@ class DeferredChanges {
     return lists === 0 && this.#license === undefined && this.#flags === undefined;
   }
 
-  add(change: Change): void {
+  add(change: StoreChange): void {
     for (const key of change.drop ?? []) {
       this.#recordByKey.delete(key);
       this.#dropped.add(key);
@@ -222,7 +222,7 @@ class DeferredChanges {
   }
 
   /** Removes waiting changes that a stored change has replaced. */
-  forget(change: Change): void {
+  forget(change: StoreChange): void {
     for (const key of [...(change.drop ?? []), ...(change.records ?? []).map(recordKey)]) {
       this.#recordByKey.delete(key);
       this.#dropped.delete(key);
@@ -232,7 +232,7 @@ class DeferredChanges {
     if (change.flags !== undefined) this.#flags = undefined;
   }
 
-  toChange(): Change {
+  toChange(): StoreChange {
     return {
       drop: [...this.#dropped],
       records: [...this.#recordByKey.values()],

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { Change, Store, StoredOutcome } from "./store.ts";
+import type { Store, StoreChange, StoredOutcome } from "./store.ts";
 
 /** The journal's entry for a request that is being executed. */
 export interface JournalEntry {
@@ -19,7 +19,7 @@ export interface JournalingStore extends Store {
 
 export function createJournalingStore(store: Store): JournalingStore {
   const running = new AsyncLocalStorage<{ entry: JournalEntry | undefined }>();
-  const withEntry = (change: Change, keep: (change: Change) => void): void => {
+  const withEntry = (change: StoreChange, keep: (change: StoreChange) => void): void => {
     const entry = running.getStore()?.entry;
     if (entry === undefined || entry.isStored) keep(change);
     else {

@@ -20,11 +20,11 @@ import {
 } from "./database-file.ts";
 import { type Migration, schemaVersionOf } from "./migrations.ts";
 import {
-  type Change,
   type LocalMetadata,
   localMetadataSchema,
   type Snapshot,
   type Store,
+  type StoreChange,
   type StoredOutcome,
 } from "./store.ts";
 
@@ -73,7 +73,7 @@ function storeOver(database: DatabaseSync, path: string, log: WriteAheadLog, clo
     }
   };
 
-  const write = (change: Change) =>
+  const write = (change: StoreChange) =>
     inTransaction(() => {
       for (const key of change.drop ?? []) dropRecord.run(key);
       for (const record of change.records ?? []) putRecord.run(recordKey(record), JSON.stringify(record));
@@ -98,7 +98,7 @@ function storeOver(database: DatabaseSync, path: string, log: WriteAheadLog, clo
   return {
     refusal: undefined,
     load: () => loadFrom(database, path),
-    commit(change: Change) {
+    commit(change: StoreChange) {
       write(change);
       log.sync();
       if (change.records !== undefined || change.metadata !== undefined) checkpoint();
@@ -144,7 +144,7 @@ function loadFrom(database: DatabaseSync, path: string): Snapshot {
     };
   } catch (error) {
     const reason = messageOf(error);
-    throw new Error(`${path} holds data that no agent wrote (${reason}): restore it from a backup`);
+    throw new Error(`${path} is damaged, or was not written by arctic-agent (${reason}): restore it from a backup`);
   }
 }
 

@@ -96,7 +96,7 @@ export interface Snapshot extends StoredState {
 }
 
 /** A change that can also replace `metadata`, and add or replace outcomes by key. */
-export interface Change extends NodeChange {
+export interface StoreChange extends NodeChange {
   readonly metadata?: LocalMetadata;
   readonly outcomes?: readonly StoredOutcome[];
   /** Keys of outcomes to delete. */
@@ -105,7 +105,7 @@ export interface Change extends NodeChange {
 
 /** The agent's persistent state. */
 export interface Store extends NodeStore<Snapshot> {
-  commit(change: Change): void;
-  write(change: Change): void;
+  commit(change: StoreChange): void;
+  write(change: StoreChange): void;
   close(): void;
 }

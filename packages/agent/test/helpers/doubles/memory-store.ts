@@ -6,7 +6,7 @@ import {
   recordKey,
   type SignedRecord,
 } from "@arctic/core";
-import type { Change, LocalMetadata, Snapshot, Store, StoredOutcome } from "../../../src/storage/store/store.ts";
+import type { LocalMetadata, Snapshot, Store, StoreChange, StoredOutcome } from "../../../src/storage/store/store.ts";
 
 /** An in-memory store for tests. Its content survives `close`. */
 export function createMemoryStore(): Store {
@@ -17,7 +17,7 @@ export function createMemoryStore(): Store {
   let license: License | undefined;
   let flags: NodeFlags = {};
 
-  const commit = (change: Change): void => {
+  const commit = (change: StoreChange): void => {
     const copy = structuredClone(change);
     for (const key of copy.drop ?? []) recordByKey.delete(key);
     for (const record of copy.records ?? []) recordByKey.set(recordKey(record), record);

@@ -78,39 +78,39 @@ describe("secrets", () => {
 
   /** Sends secrets in places where they do not belong. The agent must not log or echo a secret sent by mistake. */
   async function abuse(): Promise<void> {
-    const mistake = (what: string) => {
+    const refusal = (what: string) => {
       const secret = `sec_planted${Buffer.from(what).toString("base64url")}0000000000`.slice(0, 47);
       planted.set(what, secret);
       return secret;
     };
     const form = { "content-type": "application/x-www-form-urlencoded" };
     const json = { "content-type": "application/json", authorization: `Bearer ${token}` };
-    await ask("GET", `/v1/peers?client_secret=${mistake("a secret in a query")}`);
-    await ask("GET", `/v1/${mistake("a secret in a path")}`, json);
-    await ask("GET", `/v1/peers/${mistake("a secret for an id")}`, json);
-    await ask("GET", `/v1/peers?${mistake("a secret as a parameter")}=1`, json);
-    await ask("POST", "/v1/oauth/token", form, `grant_type=x&client_secret=${mistake("a secret in a wrong grant")}`);
+    await ask("GET", `/v1/peers?client_secret=${refusal("a secret in a query")}`);
+    await ask("GET", `/v1/${refusal("a secret in a path")}`, json);
+    await ask("GET", `/v1/peers/${refusal("a secret for an id")}`, json);
+    await ask("GET", `/v1/peers?${refusal("a secret as a parameter")}=1`, json);
+    await ask("POST", "/v1/oauth/token", form, `grant_type=x&client_secret=${refusal("a secret in a wrong grant")}`);
     await ask(
       "POST",
       "/v1/oauth/token",
       form,
-      `grant_type=client_credentials&client_id=${made.client_id}&client_secret=${mistake("a wrong secret")}`,
+      `grant_type=client_credentials&client_id=${made.client_id}&client_secret=${refusal("a wrong secret")}`,
     );
-    await ask("GET", "/v1/peers", { authorization: `Bearer ${mistake("a bearer that is none")}` });
-    await ask("GET", "/v1/peers", { authorization: `Basic ${mistake("a Basic that is none")}` });
-    await ask("GET", "/v1/peers", { "x-arctic-recovery": mistake("a wrong recovery token") });
-    await ask("GET", "/v1/peers", { ...json, "x-arctic-peer": mistake("a secret for a peer") });
-    await ask("POST", "/v1/peers", json, `{"address":"${mistake("a secret for an address")}"}`);
-    await ask("POST", "/v1/peers", json, `{"address":"192.0.2.1:1","${mistake("a secret for a key")}":1}`);
+    await ask("GET", "/v1/peers", { authorization: `Bearer ${refusal("a bearer that is none")}` });
+    await ask("GET", "/v1/peers", { authorization: `Basic ${refusal("a Basic that is none")}` });
+    await ask("GET", "/v1/peers", { "x-arctic-recovery": refusal("a wrong recovery token") });
+    await ask("GET", "/v1/peers", { ...json, "x-arctic-peer": refusal("a secret for a peer") });
+    await ask("POST", "/v1/peers", json, `{"address":"${refusal("a secret for an address")}"}`);
+    await ask("POST", "/v1/peers", json, `{"address":"192.0.2.1:1","${refusal("a secret for a key")}":1}`);
     await ask(
       "POST",
       "/v1/peers",
       json,
-      `{"address":"192.0.2.1:1","expect_key":"${mistake("a secret for a public key")}"}`,
+      `{"address":"192.0.2.1:1","expect_key":"${refusal("a secret for a public key")}"}`,
     );
-    await ask("POST", "/v1/peers", json, `{"client_secret":"${mistake("a secret in broken JSON")}`);
-    await ask("POST", "/v1/bootstrap", json, `{"license":{"signature":"${mistake("a secret in a license")}"}}`);
-    await ask("POST", "/v1/services", json, `{"name":"x","target_peer_id":"${mistake("a secret for a target")}"}`);
+    await ask("POST", "/v1/peers", json, `{"client_secret":"${refusal("a secret in broken JSON")}`);
+    await ask("POST", "/v1/bootstrap", json, `{"license":{"signature":"${refusal("a secret in a license")}"}}`);
+    await ask("POST", "/v1/services", json, `{"name":"x","target_peer_id":"${refusal("a secret for a target")}"}`);
   }
 
   /** Sends ordinary valid requests, including a request with the recovery token and a relayed write. */

@@ -44,9 +44,9 @@ test.each<[string, () => PolicyChange[], string]>([
   ["a device range inside a network", () => [{ type: "device_range", value: { cidr: "10.1.0.0/25" } }], "CONFLICT"],
   ["a forbidden address", () => [network("loop", "127.0.0.0/8")], "INVALID_CIDR"],
   ["too many changes", () => manyRules(10_001, 80), "INVALID_REQUEST"],
-])("a set with %s is refused by the dry run and the real run, and changes nothing", async (_, mistake, code) => {
+])("a set with %s is refused by the dry run and the real run, and changes nothing", async (_, refusal, code) => {
   const before = await stateOf(client);
-  const changes = [rule("harmless"), ...mistake()];
+  const changes = [rule("harmless"), ...refusal()];
   await expect(client.checkChanges(changes)).rejects.toMatchObject({ code });
   await expect(client.applyChanges(changes)).rejects.toMatchObject({ code });
   expect(await stateOf(client)).toEqual(before);

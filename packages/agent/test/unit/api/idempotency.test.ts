@@ -1,6 +1,6 @@
 import { AsyncResource } from "node:async_hooks";
 import { describe, expect, it } from "vitest";
-import { Problem } from "../../../../controlplane/src/changes/refusal.ts";
+import { Refusal } from "../../../../controlplane/src/base/refusal.ts";
 import { Outcomes, requestIdFrom } from "../../../src/api/pipeline/idempotency.ts";
 import { systemClock } from "../../../src/base/host/clock.ts";
 import { createJournalingStore } from "../../../src/storage/store/idempotency-journal.ts";
@@ -57,7 +57,7 @@ describe("outcomes by request id", () => {
     const { outcomes, work, done } = create();
     expect((await outcomes.once(named("a"), async () => answerOf("", 422))).answer.status).toBe(422);
     const refuse = async () => {
-      throw new Problem("NOT_FOUND", "none");
+      throw new Refusal("NOT_FOUND", "none");
     };
     await expect(outcomes.once(named("a"), refuse)).rejects.toMatchObject({ code: "NOT_FOUND" });
     await outcomes.once(named("a"), work);

@@ -3,7 +3,7 @@ import type { ClusterView } from "@arctic/controlplane";
 import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import {
   type Batch,
-  type Failure,
+  type DeliveryFailure,
   type Input,
   initialState,
   NOTHING_SAVED,
@@ -27,7 +27,7 @@ export function cluster(changes: Record<string, Partial<Peer>> = {}, more: Parti
 /** Runs the state machine on virtual time, with a receiver that answers at once. */
 export class VirtualSite {
   /** The failure that the receiver answers with. The receiver accepts messages while this is `undefined`. */
-  failure: Failure | undefined;
+  failure: DeliveryFailure | undefined;
   /** The messages that get this failure. */
   fails: (post: Batch) => boolean = () => true;
   seconds = 0;

@@ -6,7 +6,7 @@ import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it } from "vitest";
 import { EffectExecutor } from "../../../../core/src/host/effect-executor.ts";
-import type { Change } from "../../../src/storage/store/store.ts";
+import type { StoreChange } from "../../../src/storage/store/store.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 
 const self = newIdentity();
@@ -18,7 +18,7 @@ function executorOnSlowDisk() {
   const clock = createMovedClock();
   let failure: StoreError | undefined;
   let flushes = 0;
-  const take = (verb: string, change: Change) => {
+  const take = (verb: string, change: StoreChange) => {
     if (failure !== undefined) throw failure;
     const book = (change.book ?? []).flatMap(({ provenAddresses }) => provenAddresses);
     told.push(book.length === 0 ? verb : `${verb} with ${book.join(" ")}`);

@@ -6,7 +6,7 @@ import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { expect, it } from "vitest";
 import { LocalPeer } from "../../../src/peer/local-peer.ts";
-import type { Change } from "../../../src/storage/store/store.ts";
+import type { StoreChange } from "../../../src/storage/store/store.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
 
@@ -30,7 +30,7 @@ it("a peer keeps its latest settings when a disk failure makes it create its nod
   const memory = createMemoryStore();
   memory.commit({ metadata, license, records });
   let isFailing = false;
-  const commit = (change: Change) => {
+  const commit = (change: StoreChange) => {
     if (isFailing) throw new StoreError("failed", "the disk is gone");
     memory.commit(change);
   };

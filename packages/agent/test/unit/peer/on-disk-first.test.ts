@@ -4,7 +4,7 @@ import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { crypto, foundedFor, newIdentity, newOperator } from "@arctic/testkit/agents/records.ts";
 import { expect, it } from "vitest";
 import type { Transport } from "../../../src/base/transport/websocket-transport.ts";
-import type { Change, Store } from "../../../src/storage/store/store.ts";
+import type { Store, StoreChange } from "../../../src/storage/store/store.ts";
 import { bareDriver } from "../../helpers/bare-driver.ts";
 import { createMemoryStore } from "../../helpers/doubles/memory-store.ts";
 import { createMemoryNetwork } from "../../helpers/doubles/memory-transport.ts";
@@ -70,7 +70,7 @@ function peerAt(address: string, told: string[]) {
   return { driver, write, identity, operator };
 }
 
-const wordsOf = (change: Change) => descriptionsIn(JSON.stringify(change));
+const wordsOf = (change: StoreChange) => descriptionsIn(JSON.stringify(change));
 
 const descriptionsIn = (text: string) =>
   [...text.matchAll(/"description":"(word \d+)"/g)].map((match) => match[1] ?? "");

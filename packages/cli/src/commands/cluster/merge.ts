@@ -12,7 +12,7 @@ import { type MergePlan, planMerge } from "../../merge/plan.ts";
 import { type Contact, contactOf, readSide } from "../../merge/side.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { namesText } from "../../session/file-watch.ts";
-import { givenAuth, type Session } from "../../session/session.ts";
+import { type ClusterSession, givenAuth } from "../../session/session.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
 import { oneLine } from "../../view/table.ts";
@@ -92,7 +92,7 @@ export default class ClusterMerge extends ClusterCommand {
 }
 
 /** Saves the hosts under the surviving cluster, which removes the other cluster from the configuration. */
-async function saveMembers(session: Session, { client, clusterId }: Contact): Promise<void> {
+async function saveMembers(session: ClusterSession, { client, clusterId }: Contact): Promise<void> {
   savePeers({ ...session, cluster: session.config.clusters[clusterId] }, await client.allPeers());
 }
 

@@ -3,7 +3,7 @@ import { requireWritable } from "../../config/config-file.ts";
 import { configFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import type { Session } from "../../session/session.ts";
+import type { ClusterSession } from "../../session/session.ts";
 import { configEntryOf, saveClient } from "../../session/update-config.ts";
 import { keepingSecret } from "../../session/write-outcome.ts";
 import { say } from "../../view/output.ts";
@@ -57,7 +57,7 @@ export default class CredentialsRotate extends ClusterCommand {
  * Throws a Failure if the configured credential is not the shared credential, because the rotated secret would not
  * match it.
  */
-async function requireSharedClient(session: Session): Promise<void> {
+async function requireSharedClient(session: ClusterSession): Promise<void> {
   const { cluster } = session;
   if (cluster === undefined) return;
   const { client_id } = await session.client.getClusterCredentials();

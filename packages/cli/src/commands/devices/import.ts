@@ -19,7 +19,7 @@ import type { PendingFile } from "../../import/device-files.ts";
 import { completeFiles, pendingFileOf, saveKeys } from "../../import/device-files.ts";
 import type { DeviceRow } from "../../import/device-list.ts";
 import { readDeviceList } from "../../import/device-list.ts";
-import { mistakeAt } from "../../import/mistake.ts";
+import { failureAt } from "../../import/failure-at.ts";
 import { oldAccessLines } from "../../import/old-access.ts";
 import { isServerFile, readServerFile, type ServerFile } from "../../import/server-file.ts";
 import { planServerImport } from "../../import/server-plan.ts";
@@ -204,7 +204,7 @@ function fieldsOfRow({ line, flags }: DeviceRow, peers: readonly Peer[]): Partia
   try {
     return deviceFieldsFrom(flags, peers);
   } catch (error) {
-    throw error instanceof Failure ? mistakeAt(line, error.message) : error;
+    throw error instanceof Failure ? failureAt(line, error.message) : error;
   }
 }
 

@@ -18,7 +18,7 @@ import type { GlobalFlags } from "../../oclif/base-command.ts";
 import { openLocalAgent, RESET_COMMAND } from "../../session/local-agent.ts";
 import { warnOfLostFiles } from "../../session/losses.ts";
 import { isEnded, pickPeer, withName } from "../../session/pick.ts";
-import type { Session } from "../../session/session.ts";
+import type { ClusterSession } from "../../session/session.ts";
 import { savePeers } from "../../session/update-config.ts";
 import { handOverPeople } from "../../sign-in/hand-over.ts";
 import { invite, joinInstructions, ticketIssuer } from "../../ticket/invite.ts";
@@ -204,7 +204,7 @@ async function findOld(
 }
 
 /** Prints a ticket, waits until a host has joined with it, and returns that host's id. */
-async function newHost({ client, cluster }: Session, issuer: Client, oldId: string): Promise<Peer["id"]> {
+async function newHost({ client, cluster }: ClusterSession, issuer: Client, oldId: string): Promise<Peer["id"]> {
   const invited = await invite(issuer, cluster);
   const { peer_id, expires_at } = invited;
   const again = `arctic peers replace ${oldId} --with ${peer_id}`;

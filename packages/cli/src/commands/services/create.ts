@@ -6,7 +6,7 @@ import { usageFailure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickPeer, warnOfNamesakes } from "../../session/pick.ts";
-import type { Session, SessionFlags } from "../../session/session.ts";
+import type { ClusterSession, SessionFlags } from "../../session/session.ts";
 import { targetOf } from "../../session/target.ts";
 import { say } from "../../view/output.ts";
 import { namesOf, serviceText } from "../../view/services.ts";
@@ -78,7 +78,7 @@ export default class ServicesCreate extends ClusterCommand {
  * Throws a usage failure if another peer answered because the configuration's default peer is down. The operator did
  * not intend that other peer as the source.
  */
-function usualSource(session: Session, flags: Pick<SessionFlags, "peer">, peers: readonly Peer[]): Peer {
+function usualSource(session: ClusterSession, flags: Pick<SessionFlags, "peer">, peers: readonly Peer[]): Peer {
   const usual = targetOf(session, flags, peers);
   if (usual.is_local) return usual;
   throw usageFailure(

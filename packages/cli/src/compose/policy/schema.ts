@@ -19,7 +19,7 @@ import {
   valueOfDelegation,
 } from "@arctic/client/schema";
 import type { PolicyLists, ResourceType } from "@arctic/controlplane";
-import { mistakesIn, pendingAddress, placeholdersFor, selectorShortener } from "@arctic/controlplane";
+import { pendingAddress, placeholdersFor, refusalsIn, selectorShortener } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import {
   Access,
@@ -253,14 +253,14 @@ export function accessIssues(file: AccessSections, isGroup: (name: string) => bo
     }),
   );
   if (conflicts.length > 0) return conflicts;
-  const flaws = rules.flatMap((rule, at) => issue(["access", at], access.flawOfRule(rule)?.[0]));
+  const faults = rules.flatMap((rule, at) => issue(["access", at], access.flawOfRule(rule)?.[0]));
   const isDevice = (name: string) => isEnrolledName(name) || file.devices?.some((one) => one.name === name) !== false;
   const strangers = (file.suspended ?? []).flatMap((name, at) =>
     issue(["suspended", at], isDevice(name) ? undefined : `is "${name}", which is not among devices`),
   );
   const others = [...agentIssues(file), ...strangers];
-  // A server's mistake explains the flaws of the rules that name it.
-  return flaws.length > 0 ? [...others.filter(({ path }) => path[0] === "names"), ...flaws] : others;
+  // A refused server explains the faults of the rules that name it.
+  return faults.length > 0 ? [...others.filter(({ path }) => path[0] === "names"), ...faults] : others;
 }
 
 /** Runs the agent's validation on the file alone, which is all that a new cluster will have. */
@@ -296,7 +296,7 @@ function agentIssues(file: AccessSections): Issue[] {
     reportedLans: [],
     range: range === undefined ? undefined : { after: range },
   };
-  return [...mistakesIn(draft)].map(({ edit, message }) => ({
+  return [...refusalsIn(draft)].map(({ edit, message }) => ({
     path: pathByEdit.get(edit) ?? ["device_range"],
     message,
   }));

@@ -95,10 +95,10 @@ test("a rollback of another change leaves deleted and replaced keys revoked, and
   await putDevice("depot", 2);
   await api().putRule("mail", { from: ["sales", "shop"], to: ["hq"] });
   await api().deleteRule("mail");
-  const mistake = await latestChange();
+  const refusal = await latestChange();
   await api().deleteDevice("sales");
   await putDevice("depot", 3);
-  const { code, stderr } = await arctic(`rollback ${mistake}`);
+  const { code, stderr } = await arctic(`rollback ${refusal}`);
   expect(stderr).toMatch(/sales is not restored: .* by founder.*arctic devices add sales/);
   expect(stderr).toContain("depot keeps its new key");
   expect([code, await keyOf("sales"), await keyOf("depot")]).toEqual([0, undefined, key(3)]);

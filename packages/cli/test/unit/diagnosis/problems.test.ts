@@ -4,7 +4,7 @@ import { CATALOG, type ClusterView, problemsOf } from "@arctic/agent/client/port
 import { faultText } from "@arctic/core/faults";
 import { peerId, samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
-import { healthFindings } from "../../../../dataplane/src/monitoring/diagnose/host-health.ts";
+import { healthFaults } from "../../../../dataplane/src/monitoring/diagnose/host-health.ts";
 import { FAULT_CODES } from "../../../../dataplane/src/plan/contract/inspection.ts";
 import { hiddenNamesWarnings } from "../../../src/compat/old-agents.ts";
 
@@ -65,7 +65,7 @@ test("peers that do not answer, differ in their versions, or have shadowed route
 });
 
 test("a host's resources are reported with a remedy", () => {
-  const found = healthFindings({
+  const found = healthFaults({
     trackedConnections: { count: 65_000, most: 65_536 },
     neighbours: { count: 1_020, most: 1_024 },
     areSysctlsReadOnly: true,

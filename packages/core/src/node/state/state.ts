@@ -1,3 +1,5 @@
+/** The records, links, timers and trust that the components of a node have in common. */
+
 import type { Result } from "../../base/result.ts";
 import { frozenCopy } from "../../base/snapshot.ts";
 import type { Millis, Now } from "../../base/time.ts";

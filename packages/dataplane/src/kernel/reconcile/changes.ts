@@ -13,19 +13,20 @@ import { VETH } from "../../plan/desired/veth.ts";
 import type { ObservedKernel, ObservedLimit, ObservedNeighbour, ObservedRoute, ObservedRule } from "./observed.ts";
 
 /** One line for `ip -batch` or `tc -batch`, and the owner that needs it. */
-export interface Change {
+export interface KernelChange {
   readonly line: string;
   /** Present if `ip` needs the family as an option. */
   readonly family?: 4 | 6;
   readonly owner: string;
 }
 
-export interface LinkRemoval extends Change {
+export interface LinkRemoval extends KernelChange {
   readonly link: string;
 }
 
 /** The arguments of `ip` or `tc` that make this change alone. */
-export const argumentsOf = ({ family, line }: Change): string => (family === undefined ? line : `-${family} ${line}`);
+export const argumentsOf = ({ family, line }: KernelChange): string =>
+  family === undefined ? line : `-${family} ${line}`;
 
 export interface Changes {
   /** Interfaces to delete or to recreate. This runs first, so that no interface remains without its rules. */
@@ -34,21 +35,21 @@ export interface Changes {
    * New interfaces, still down. This step also sets the alias: after a crash, an interface without it would seem to
    * belong to another program.
    */
-  readonly creations: readonly Change[];
+  readonly creations: readonly KernelChange[];
   /**
    * Routing rules, the veth, and the routes that lead into the veth, refuse packets or deliver them locally. This runs
    * before nftables, whose marked packets need them.
    */
-  readonly foundations: readonly Change[];
+  readonly foundations: readonly KernelChange[];
   /**
    * Brings up the other interfaces and adds the routes through them. This runs after nftables, so that no packet
    * arrives before the rules for it.
    */
-  readonly additions: readonly Change[];
+  readonly additions: readonly KernelChange[];
   /** Lines for `tc`. They run once the interfaces exist. */
-  readonly limits: readonly Change[];
+  readonly limits: readonly KernelChange[];
   /** Routes and rules to delete. This runs after nftables, so that no marked packet loses its route. */
-  readonly removals: readonly Change[];
+  readonly removals: readonly KernelChange[];
 }
 
 /** Returns the changes that lead from the observed to the desired state. The lists are empty if both agree. */
@@ -77,7 +78,7 @@ export function changesBetween(wanted: DesiredObjects, observed: ObservedKernel)
     link: link.name,
     ...linkChanges(link, recreated.has(link.name), linksByName.get(link.name), desired),
   }));
-  const missing = (isWanted: (object: { readonly link?: string }) => boolean): Change[] => [
+  const missing = (isWanted: (object: { readonly link?: string }) => boolean): KernelChange[] => [
     ...ofLinks.filter(isWanted).flatMap(({ rest }) => rest),
     ...missingNeighbours.filter(isWanted).map(addNeighbour),
     ...missingRoutes.filter(isWanted).map(addRoute),
@@ -163,7 +164,7 @@ function linkChanges(
   isNew: boolean,
   found: HostLink | undefined,
   { addresses }: DesiredObjects,
-): { readonly creations: Change[]; readonly rest: Change[] } {
+): { readonly creations: KernelChange[]; readonly rest: KernelChange[] } {
   const { name, owner } = link;
   if (link.kind === "given" && found === undefined) return { creations: [], rest: [] };
   const kept = isNew ? undefined : found;
@@ -180,7 +181,7 @@ function linkChanges(
     ...missingAddresses(link, kept, addresses),
     ...(kept?.isUp === true ? [] : [`link set dev ${name} up`]),
   ];
-  const owned = (line: string): Change => ({ line, owner });
+  const owned = (line: string): KernelChange => ({ line, owner });
   return { creations: creations.map(owned), rest: rest.map(owned) };
 }
 
@@ -235,7 +236,7 @@ function surplusAddresses(
 
 const neighbourKey = ({ link, address, mac }: ObservedNeighbour): string => `${link} ${address} ${mac}`;
 
-function addNeighbour({ link, address, mac, owner }: DesiredNeighbour): Change {
+function addNeighbour({ link, address, mac, owner }: DesiredNeighbour): KernelChange {
   return { line: `neighbour replace ${address} lladdr ${mac} dev ${link} nud permanent`, owner };
 }
 
@@ -278,7 +279,7 @@ const isSameRoute = (one: Route, other: Route): boolean =>
   one.mtu === other.mtu &&
   linkOf(one) === linkOf(other);
 
-function addRoute(route: DesiredRoute): Change {
+function addRoute(route: DesiredRoute): KernelChange {
   const { type, destination, gateway, link, metric, mtu, table, owner } = route;
   const line = [
     "route replace",
@@ -296,7 +297,7 @@ function addRoute(route: DesiredRoute): Change {
   return { line, family: route.family, owner };
 }
 
-function deleteRoute(route: ObservedRoute): Change {
+function deleteRoute(route: ObservedRoute): KernelChange {
   const { type, destination, gateway, metric, table } = route;
   const link = linkOf(route);
   const line = [
@@ -319,9 +320,9 @@ function ruleKey(rule: ObservedRule): string {
   return `${family} ${priority} ${action} ${source} ${destination} ${inLink} ${outLink} ${sport} ${dport} ${protocol} ${rule.isInVrf === true} ${marked}`;
 }
 
-const addRule = (rule: DesiredRule): Change => ruleChange("add", rule, rule.owner);
+const addRule = (rule: DesiredRule): KernelChange => ruleChange("add", rule, rule.owner);
 
-function ruleChange(verb: "add" | "delete", rule: ObservedRule, owner: string): Change {
+function ruleChange(verb: "add" | "delete", rule: ObservedRule, owner: string): KernelChange {
   const { family, priority, action, mark, mask } = rule;
   const fields = {
     from: rule.source,
@@ -354,7 +355,7 @@ const ROUNDING = 0.002;
  * Bandwidth limits for everything except TCP: one HTB class per service on the VXLAN device, selected by
  * `meta priority`. Interfaces in `lost` are being recreated and have no qdiscs yet.
  */
-function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: ReadonlySet<string>): Change[] {
+function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: ReadonlySet<string>): KernelChange[] {
   const shaped = new Set(observed.links.filter(({ qdisc }) => qdisc === "htb").map(nameOf));
   return desired.links
     .filter((link) => link.kind === "vxlan")
@@ -377,7 +378,7 @@ function limitChanges(desired: DesiredObjects, observed: ObservedKernel, lost: R
  * Sets a class's rate and the size of its queue. The queue is a token bucket filter that never throttles. Unlike a
  * FIFO, it splits a GSO batch of datagrams that does not fit as a whole.
  */
-export function classChanges({ link, serviceIndex, bitsPerSecond, owner }: DesiredLimit): Change[] {
+export function classChanges({ link, serviceIndex, bitsPerSecond, owner }: DesiredLimit): KernelChange[] {
   const burst = Math.max(MIN_BURST_BYTES, Math.round((bitsPerSecond / 8) * CHANGES_TIMING.burstS));
   const queue = Math.max(MIN_QUEUE_BYTES, Math.round((bitsPerSecond / 8) * CHANGES_TIMING.queueS));
   const id = classId(serviceIndex);

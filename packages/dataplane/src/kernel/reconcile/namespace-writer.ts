@@ -17,7 +17,7 @@ import {
 import { type DesiredObjects, hasSameObjects } from "../../plan/desired/desired.ts";
 import { DEVICE_LINK, NFT_TABLE } from "../../plan/desired/names.ts";
 import type { DesiredNamespace } from "../../plan/gateway/desired-state.ts";
-import { argumentsOf, type Change, type Changes, changesBetween, type LinkRemoval } from "./changes.ts";
+import { argumentsOf, type Changes, changesBetween, type KernelChange, type LinkRemoval } from "./changes.ts";
 import { type ObservedKernel, observeKernel } from "./observed.ts";
 import { TableWriter } from "./table-writer.ts";
 
@@ -42,7 +42,7 @@ export interface JournalStore {
 }
 
 /** Kernel state that is missing, with the error of the program, if any. */
-export type Pending = Change & { readonly error?: string };
+export type Pending = KernelChange & { readonly error?: string };
 
 export interface Applied {
   /** The lines that were missing. */
@@ -170,7 +170,7 @@ export class NamespaceWriter {
     return this.#hasKernelChanged() || this.#isChangedSinceApply || this.table.mayHaveChanged();
   }
 
-  runTc(changes: readonly Change[]): Promise<void> {
+  runTc(changes: readonly KernelChange[]): Promise<void> {
     return this.#runBatch(["tc"], changes);
   }
 
@@ -195,7 +195,7 @@ export class NamespaceWriter {
     return true;
   }
 
-  async #runIp(changes: readonly Change[]): Promise<void> {
+  async #runIp(changes: readonly KernelChange[]): Promise<void> {
     const byFamily = Map.groupBy(changes, ({ family }) => family);
     // Apply interfaces and addresses first: they have no family, and routes depend on them. The two families are
     // independent.
@@ -207,7 +207,7 @@ export class NamespaceWriter {
     );
   }
 
-  async #runBatch(command: readonly string[], changes: readonly Change[]): Promise<void> {
+  async #runBatch(command: readonly string[], changes: readonly KernelChange[]): Promise<void> {
     if (changes.length === 0) return;
     const input = changes.map(({ line }) => `${line}\n`).join("");
     const result = await this.access.runner.run([...command, "-force", "-batch", "-"], input);
@@ -233,7 +233,7 @@ export class NamespaceWriter {
  * Deletes interfaces as one group. The kernel pauses for tens of milliseconds after each deletion, but only once for a
  * group.
  */
-function inOneGroup(deletions: readonly LinkRemoval[]): readonly Change[] {
+function inOneGroup(deletions: readonly LinkRemoval[]): readonly KernelChange[] {
   if (deletions.length < 2) return deletions;
   return [
     ...deletions.map(({ link, owner }) => ({ line: `link set dev ${link} group 1`, owner })),

@@ -73,7 +73,7 @@ export async function serverRouteHop(
   return unknown("destination", `${bypass.text}: ${remedy}${isBetweenNetworks ? `. ${NO_PROXY_TEXT}` : ""}`);
 }
 
-/** The finding that a machine is up, but that its packets to a remote address do not reach this gateway. */
+/** The fault that a machine is up, but that its packets to a remote address do not reach this gateway. */
 interface Bypass {
   readonly text: string;
   /** True if the machine does answer another remote address through this gateway. */
@@ -92,9 +92,9 @@ async function bypassOf(
   const unrelated = parseAddress(INNER_ADDRESS[machine.family]);
   const isSpecific = unrelated !== undefined && (await isClientEchoAnswered(unrelated, machine, context)) === true;
   const answers = isSpecific ? "answers other pings through its gateway" : "answers its gateway's ping";
-  const finding = `${formatAddress(machine)} ${answers}, but no answer to a ping from ${formatAddress(remote)} comes back`;
+  const fault = `${formatAddress(machine)} ${answers}, but no answer to a ping from ${formatAddress(remote)} comes back`;
   return {
-    text: `${finding}. Unless a firewall drops them, its packets bypass the gateway (an asymmetric route)`,
+    text: `${fault}. Unless a firewall drops them, its packets bypass the gateway (an asymmetric route)`,
     isSpecific,
   };
 }
@@ -109,8 +109,8 @@ async function echoHop(client: IpAddress | undefined, server: IpAddress, context
   if (own.status === "failing") return own;
   if (isAnswered === undefined) return cannotSend(client);
   const remedy = routeBackText(client, "this gateway");
-  const finding = `no answer from ${to} to ${from} comes back to the exit, so a firewall drops it or the route is asymmetric`;
-  return failing("destination", `${finding}: ${remedy}`);
+  const fault = `no answer from ${to} to ${from} comes back to the exit, so a firewall drops it or the route is asymmetric`;
+  return failing("destination", `${fault}: ${remedy}`);
 }
 
 async function tcpHop(
@@ -132,8 +132,8 @@ async function tcpHop(
     );
   if (outcome === "refused") return refused;
   if (client !== undefined && own !== "silent") {
-    const finding = `${to} answers its gateway, but no answer to ${formatAddress(client)} comes back`;
-    return failing("destination", `${finding}: ${routeBackText(client, "this gateway")}`);
+    const fault = `${to} answers its gateway, but no answer to ${formatAddress(client)} comes back`;
+    return failing("destination", `${fault}: ${routeBackText(client, "this gateway")}`);
   }
   if (own === "accepted") return ok("destination", `${to} accepts connections from its gateway`);
   return own === "refused"

@@ -5,7 +5,7 @@ import type { NftGeneration } from "../../base/linux/netlink/nft-generation.ts";
 import type { Runner } from "../../base/linux/runner.ts";
 import { FIND_CONFLICTS_TIMING } from "../../base/timing/diagnose.ts";
 import type { PegasusServiceCounters } from "../../pegasus/contract.ts";
-import { type Finding, impactText } from "../../plan/contract/inspection.ts";
+import { impactText, type ScopedFault } from "../../plan/contract/inspection.ts";
 import type { NetworkPlan } from "../../plan/contract/plan.ts";
 import { RouteTable } from "../../plan/contract/route-table.ts";
 import type { HostConfig, HostInfo } from "../../plan/desired/host-info.ts";
@@ -13,7 +13,7 @@ import { devicePortOf } from "../../plan/desired/host-info.ts";
 import { type HostLink, isForeignLink } from "../../plan/desired/host-links.ts";
 import type { DesiredState } from "../../plan/gateway/desired-state.ts";
 import { withDeviceRoutes } from "../../plan/gateway/routing/devices.ts";
-import { findingsFrom } from "./conflict-findings.ts";
+import { faultsFrom } from "./conflict-faults.ts";
 import { readForeignChains } from "./foreign-ruleset.ts";
 
 /** Access to this host, and its settings. */
@@ -37,8 +37,8 @@ export interface ConflictMonitorOptions extends ConflictSearchOptions {
 /** Stores and logs the current conflicts with other programs' rules and settings. */
 export class ConflictMonitor {
   readonly #options: ConflictMonitorOptions;
-  #conflicts: readonly Finding[] = [];
-  /** By a fault's key: its service's connection count when the finding appeared, or when nftables last changed. */
+  #conflicts: readonly ScopedFault[] = [];
+  /** By a fault's key: its service's connection count when the fault appeared, or when nftables last changed. */
   readonly #connectedBefore = new Map<string, number>();
   #lastSearch: { readonly at: number; readonly nft: number | undefined; readonly desired: DesiredState } | undefined;
 
@@ -47,17 +47,17 @@ export class ConflictMonitor {
   }
 
   /**
-   * Returns the conflicts that traffic has not disproved. A finding that the firewall drops all TCP is disproved once
+   * Returns the conflicts that traffic has not disproved. A fault that says the firewall drops all TCP is disproved once
    * its service has made a connection.
    */
-  standing(services: readonly Pick<PegasusServiceCounters, "serviceId" | "connects">[]): Finding[] {
+  standing(services: readonly Pick<PegasusServiceCounters, "serviceId" | "connects">[]): ScopedFault[] {
     const connected = new Map(services.map(({ serviceId, connects }) => [serviceId, connects?.connected ?? 0]));
-    return this.#conflicts.filter((finding) => {
-      const count = connected.get(finding.serviceId ?? "") ?? 0;
-      const key = faultKey(finding);
+    return this.#conflicts.filter((fault) => {
+      const count = connected.get(fault.serviceId ?? "") ?? 0;
+      const key = faultKey(fault);
       const before = Math.min(count, this.#connectedBefore.get(key) ?? count);
       this.#connectedBefore.set(key, before);
-      return count === before || (finding.part !== "all" && finding.part !== "tcp");
+      return count === before || (fault.part !== "all" && fault.part !== "tcp");
     });
   }
 
@@ -92,14 +92,14 @@ export class ConflictMonitor {
 export async function findConflicts(
   options: ConflictSearchOptions,
   { plan, desired, hostInfo }: HostState,
-): Promise<Finding[]> {
+): Promise<ScopedFault[]> {
   const { runner, host } = options;
   const services = plan.services.filter((service) => service.refuse === undefined);
   const devicePort = devicePortOf(plan, host);
   if (services.length === 0 && devicePort === undefined && desired.resolver === undefined) return [];
   const { links, routes } = withDeviceRoutes(plan, hostInfo, host);
   const foreign = links.filter((link) => link.isUp && isForeignLink(link));
-  return findingsFrom({
+  return faultsFrom({
     services,
     links,
     routes,

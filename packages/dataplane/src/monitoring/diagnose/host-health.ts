@@ -3,7 +3,7 @@ import { type Capability, fault } from "@arctic/core/faults";
 import koffi from "koffi";
 import { missingCapabilities } from "../../base/linux/prerequisites.ts";
 import type { Sysctls } from "../../base/linux/sysctl.ts";
-import { type Finding, stopping } from "../../plan/contract/inspection.ts";
+import { type ScopedFault, stopping } from "../../plan/contract/inspection.ts";
 
 /** The state of the host's own resources, as far as services depend on it. An absent value could not be read. */
 export interface HostHealth {
@@ -24,7 +24,7 @@ const FULL = 0.9;
 const LITTLE_SPACE_BYTES = 50 * 1024 * 1024;
 
 /** Finds resource problems that stop services now or soon. Pure. */
-export function healthFindings(health: HostHealth): Finding[] {
+export function healthFaults(health: HostHealth): ScopedFault[] {
   const { trackedConnections, neighbours, isClockKept, freeBytes = Infinity } = health;
   const freeMib = Math.floor(freeBytes / 1024 / 1024);
   const notes = [
@@ -34,14 +34,18 @@ export function healthFindings(health: HostHealth): Finding[] {
     ...health.missingCapabilities.map((capability) => fault("capability_missing", { capability })),
   ];
   return [
-    ...tableFindings("conntrack", trackedConnections, "net.netfilter.nf_conntrack_max"),
-    ...tableFindings("neighbours", neighbours, "net.ipv4.neigh.default.gc_thresh3"),
-    ...notes.map((note): Finding => ({ ...note, severity: "info" })),
+    ...tableFaults("conntrack", trackedConnections, "net.netfilter.nf_conntrack_max"),
+    ...tableFaults("neighbours", neighbours, "net.ipv4.neigh.default.gc_thresh3"),
+    ...notes.map((note): ScopedFault => ({ ...note, severity: "info" })),
   ];
 }
 
 /** Reports a kernel table that is nearly full. `setting` is the sysctl that limits its size. */
-function tableFindings(cause: "conntrack" | "neighbours", fill: HostHealth["neighbours"], setting: string): Finding[] {
+function tableFaults(
+  cause: "conntrack" | "neighbours",
+  fill: HostHealth["neighbours"],
+  setting: string,
+): ScopedFault[] {
   const isNearlyFull = fill !== undefined && fill.count > FULL * fill.most;
   if (!isNearlyFull) return [];
   const command = `sysctl -w ${setting}=${fill.most * 4}`;

@@ -2,7 +2,7 @@ import { type FactsOf, fault, type ModuleEffect } from "@arctic/core/faults";
 import { hasConntrackNetlink } from "../../base/linux/netlink/conntrack.ts";
 import type { Runner } from "../../base/linux/runner.ts";
 import { KERNEL_MODULES_TIMING } from "../../base/timing/diagnose.ts";
-import { type Finding, stopping } from "../../plan/contract/inspection.ts";
+import { type ScopedFault, stopping } from "../../plan/contract/inspection.ts";
 import type { DesiredObjects } from "../../plan/desired/desired.ts";
 
 /**
@@ -111,10 +111,10 @@ export class KernelModules {
     this.#runner = runner;
   }
 
-  /** Reports each missing module or program. The finding is an error if the desired state needs the module. */
-  async findings(
+  /** Reports each missing module or program. The fault is an error if the desired state needs the module. */
+  async faults(
     desired: { readonly host: Objects; readonly inner?: Objects | undefined } | undefined,
-  ): Promise<Finding[]> {
+  ): Promise<ScopedFault[]> {
     if (this.#last === undefined || performance.now() - this.#last.atMs > KERNEL_MODULES_TIMING.retryMs)
       this.#last = { atMs: performance.now(), missing: this.#findMissing() };
     const namespaces = [desired?.host, desired?.inner].filter((objects) => objects !== undefined);

@@ -6,7 +6,7 @@ import { addressFromBytes, formatAddress, formatCidr, type IpAddress, isInCidr }
 import type { SetCounters } from "../../base/linux/netlink/set-counters.ts";
 import type { Runner } from "../../base/linux/runner.ts";
 import { listFrom } from "../../base/linux/tool-json.ts";
-import type { Finding } from "../../plan/contract/inspection.ts";
+import type { ScopedFault } from "../../plan/contract/inspection.ts";
 import { NFT_TABLE } from "../../plan/desired/names.ts";
 import { answeredSet, askedSet, type RoutedLan } from "../../plan/gateway/ruleset/lan-routers.ts";
 
@@ -16,11 +16,11 @@ const UNANSWERED_PACKETS = 3;
 const neighbourSchema = z.object({ dst: z.string(), lladdr: z.string().optional() });
 
 /** A LAN is reported if none of its machines has answered, although one that was asked is present. Never throws. */
-export async function lostReplyFindings(
+export async function lostReplyFaults(
   lans: readonly RoutedLan[],
   { setCounters, runner }: { readonly setCounters: SetCounters; readonly runner: Runner },
-): Promise<Finding[]> {
-  const findings = lans.map(async ({ link, subnet, address, network }): Promise<Finding[]> => {
+): Promise<ScopedFault[]> {
+  const faults = lans.map(async ({ link, subnet, address, network }): Promise<ScopedFault[]> => {
     const machinesIn = (set: string, leastPackets: number): IpAddress[] =>
       setCounters(NFT_TABLE, set)
         .flatMap(({ key, packets }) => (packets < leastPackets ? [] : (addressFromBytes(key) ?? [])))
@@ -34,5 +34,5 @@ export async function lostReplyFindings(
     const found = fault("replies_lost", { machine, router: address, network: formatCidr(network.seen) });
     return [{ ...found, severity: "warning" }];
   });
-  return (await Promise.all(findings)).flat();
+  return (await Promise.all(faults)).flat();
 }

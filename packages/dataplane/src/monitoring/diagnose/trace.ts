@@ -124,7 +124,7 @@ function isOnlyGatewayOf(address: IpAddress, table: RouteTable): boolean {
   return lans.length > 0 && lans.every(({ twins }) => twins === undefined) && !isDevice(table, address);
 }
 
-/** Puts the finding about the client's route in place of an entry hop that has found nothing. */
+/** Puts the fault of the client's route in place of an entry hop that has found nothing. */
 function withClientRoute(hops: readonly Hop[], bypass: Hop | undefined): readonly Hop[] {
   const [entry, ...rest] = hops;
   if (bypass === undefined || entry === undefined || entry.status === "failing") return hops;

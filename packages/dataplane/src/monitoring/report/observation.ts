@@ -1,6 +1,6 @@
 import type { KernelReport } from "../../kernel/reconcile/reconciler.ts";
 import type { PegasusCounters, PegasusServiceCounters } from "../../pegasus/contract.ts";
-import type { Finding } from "../../plan/contract/inspection.ts";
+import type { ScopedFault } from "../../plan/contract/inspection.ts";
 import type { NetworkPlan, Observation, PlanService, ServiceObservation } from "../../plan/contract/plan.ts";
 import { type CountedDirection, type CounterValue, type Counts, countKey } from "../../plan/nftables/nft.ts";
 import type { TunnelPeerStatus } from "../../tempest/tunnel-controller.ts";
@@ -13,7 +13,7 @@ export function observationFrom(
   kernel: KernelReport,
   pegasus: PegasusReport,
   now: number,
-  conflicts: readonly Finding[] = [],
+  conflicts: readonly ScopedFault[] = [],
 ): Observation {
   const counters: PegasusCounters = pegasus.type === "running" ? pegasus.counters : { services: [], links: [] };
   const flowsById = new Map(counters.services.map((entry) => [entry.serviceId, entry]));

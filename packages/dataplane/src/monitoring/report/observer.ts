@@ -1,28 +1,28 @@
 import { OBSERVER_TIMING } from "../../base/timing/report.ts";
 import type { HostAccess, KernelReport } from "../../kernel/reconcile/reconciler.ts";
-import { type Finding, type HostFault, hostFaultOf } from "../../plan/contract/inspection.ts";
+import { type HostFault, hostFaultOf, type ScopedFault } from "../../plan/contract/inspection.ts";
 import type { NetworkPlan, Observation } from "../../plan/contract/plan.ts";
 import { ConflictMonitor, type ConflictMonitorOptions } from "../diagnose/find-conflicts.ts";
-import { healthFindings, readHostHealth } from "../diagnose/host-health.ts";
-import { lostReplyFindings } from "../diagnose/lost-replies.ts";
-import { connectionLoopFindings, packetLoopFindings } from "../diagnose/routing-loops.ts";
+import { healthFaults, readHostHealth } from "../diagnose/host-health.ts";
+import { lostReplyFaults } from "../diagnose/lost-replies.ts";
+import { connectionLoopFaults, packetLoopFaults } from "../diagnose/routing-loops.ts";
 import { excessFaults, faultsFrom } from "./faults.ts";
 import { observationFrom } from "./observation.ts";
 import type { Observed, PegasusReport } from "./service-state.ts";
 
 /** Repeats a search only if its last result is older than `maxAgeMs`. */
-class CachedFindings {
+class CachedFaults {
   readonly #maxAgeMs: number;
-  #last: { readonly atMs: number; readonly findings: Promise<Finding[]> } | undefined;
+  #last: { readonly atMs: number; readonly faults: Promise<ScopedFault[]> } | undefined;
 
   constructor(maxAgeMs: number) {
     this.#maxAgeMs = maxAgeMs;
   }
 
-  get(search: () => Promise<Finding[]>): Promise<Finding[]> {
+  get(search: () => Promise<ScopedFault[]>): Promise<ScopedFault[]> {
     if (this.#last === undefined || performance.now() - this.#last.atMs > this.#maxAgeMs)
-      this.#last = { atMs: performance.now(), findings: search() };
-    return this.#last.findings;
+      this.#last = { atMs: performance.now(), faults: search() };
+    return this.#last.faults;
   }
 }
 
@@ -31,8 +31,8 @@ export class Observer {
   readonly #options: ConflictMonitorOptions & HostAccess;
   readonly #conflicts: ConflictMonitor;
   #last: Observed | undefined;
-  readonly #health = new CachedFindings(OBSERVER_TIMING.healthEveryMs);
-  readonly #replies = new CachedFindings(OBSERVER_TIMING.repliesEveryMs);
+  readonly #health = new CachedFaults(OBSERVER_TIMING.healthEveryMs);
+  readonly #replies = new CachedFaults(OBSERVER_TIMING.repliesEveryMs);
 
   constructor(options: ConflictMonitorOptions & HostAccess) {
     this.#options = options;
@@ -55,25 +55,23 @@ export class Observer {
     const last = this.#last;
     if (last === undefined) return [];
     const loops =
-      last.pegasus.type === "running"
-        ? connectionLoopFindings(last.plan, last.pegasus.counters.services, last.now)
-        : [];
+      last.pegasus.type === "running" ? connectionLoopFaults(last.plan, last.pegasus.counters.services, last.now) : [];
     const excessClients = last.pegasus.type === "running" ? last.pegasus.counters.excessClients : undefined;
-    const replies = await this.#replies.get(() => lostReplyFindings(last.kernel.desired.routedLans, this.#options));
+    const replies = await this.#replies.get(() => lostReplyFaults(last.kernel.desired.routedLans, this.#options));
     const others = [
       ...loops,
       ...replies,
-      ...(await this.#healthFindings()),
+      ...(await this.#healthFaults()),
       ...excessFaults(excessClients ?? [], last.now),
     ];
     return [...faultsFrom(last), ...others.map((found) => hostFaultOf(found))];
   }
 
-  #healthFindings(): Promise<Finding[]> {
+  #healthFaults(): Promise<ScopedFault[]> {
     const { setCounters, sysctls, state } = this.#options;
     return this.#health.get(async () => [
-      ...packetLoopFindings(setCounters),
-      ...healthFindings(await readHostHealth(sysctls, state.path)),
+      ...packetLoopFaults(setCounters),
+      ...healthFaults(await readHostHealth(sysctls, state.path)),
     ]);
   }
 }

@@ -2,7 +2,7 @@ import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { HANDSHAKE_FRESH_MS } from "../../base/timing/tempest.ts";
 import type { KernelReport } from "../../kernel/reconcile/reconciler.ts";
 import type { PegasusCounters } from "../../pegasus/contract.ts";
-import type { Finding, HostFaultCode, Part } from "../../plan/contract/inspection.ts";
+import type { HostFaultCode, Part, ScopedFault } from "../../plan/contract/inspection.ts";
 import type { NetworkPlan, PlanService, ServiceObservation } from "../../plan/contract/plan.ts";
 import { TUNNEL_OWNER } from "../../plan/desired/tunnel.ts";
 import type { TunnelPeerStatus } from "../../tempest/tunnel-controller.ts";
@@ -21,7 +21,7 @@ export interface Observed {
   readonly kernel: KernelReport;
   readonly pegasus: PegasusReport;
   readonly now: number;
-  readonly conflicts: readonly Finding[];
+  readonly conflicts: readonly ScopedFault[];
 }
 
 /** Returns a function for the state of each service. It evaluates shared parts once. */
@@ -32,7 +32,7 @@ export function serviceStates(observed: Observed): (service: PlanService) => Ser
     conflicts.filter(({ code }) => code !== "port_closed"),
     ({ serviceId }) => serviceId,
   );
-  const conflictsOf = (serviceId: string): Finding[] => [
+  const conflictsOf = (serviceId: string): ScopedFault[] => [
     ...(conflictsByService.get(undefined) ?? []),
     ...(conflictsByService.get(serviceId) ?? []),
   ];
@@ -104,7 +104,7 @@ function sysctlFaults({ sysctlFailures }: KernelReport): Fault<HostFaultCode>[] 
   return [fault("kernel_incomplete", { cause: "sysctl_failed", commands })];
 }
 
-/** The findings about closed ports. A closed port counts as a fault only while no traffic reaches the peer. */
+/** The faults about closed ports. A closed port counts as a fault only while no traffic reaches the peer. */
 const closedPorts = ({ conflicts }: Observed, part: "tcp" | "tunnel"): Fault[] =>
   conflicts.filter((one) => one.code === "port_closed" && one.part === part);
 

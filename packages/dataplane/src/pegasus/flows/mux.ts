@@ -1,3 +1,5 @@
+/** Multiplexes the proxied connections between two workers, with flow control for each of them. */
+
 import { resetAfterFin } from "../../compat/pegasus/late-reset.ts";
 import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import {

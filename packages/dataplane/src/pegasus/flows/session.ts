@@ -1,3 +1,5 @@
+/** Holds the flows and channels that two workers share, so that they outlast the links which carry them. */
+
 import { PATH_PROFILES, type PathProfile } from "../../base/path-profiles.ts";
 import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import { type OpenRequest, ProtocolError } from "../frames/frame.ts";

@@ -1,3 +1,5 @@
+/** Decides which links to one peer are dialled, kept and closed. */
+
 import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";

@@ -120,11 +120,15 @@ type Impact =
   | { readonly severity: "warning" | "info"; readonly part?: undefined };
 
 /** A fault with the traffic that it affects. `serviceId` is absent if the fault concerns all services. */
-export type Finding<Code extends FaultCode = HostFaultCode> = Fault<Code> &
+export type ScopedFault<Code extends FaultCode = HostFaultCode> = Fault<Code> &
   Impact & { readonly serviceId?: string | undefined };
 
-/** Returns the finding that a fault stops a part of the traffic of one service, or of all services. */
-export function stopping<Code extends FaultCode>(part: Part, found: Fault<Code>, serviceId?: string): Finding<Code> {
+/** Marks a fault as one that stops a part of the traffic of one service, or of all services. */
+export function stopping<Code extends FaultCode>(
+  part: Part,
+  found: Fault<Code>,
+  serviceId?: string,
+): ScopedFault<Code> {
   return { ...found, severity: "error", part, serviceId };
 }
 

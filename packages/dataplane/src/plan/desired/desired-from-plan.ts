@@ -4,7 +4,7 @@ import { type Cidr, formatCidr, parseAddress, parseCidr, single } from "../../ba
 import { FORBIDDEN_NETWORKS } from "../../base/addresses/forbidden-addresses.ts";
 import { refusalOf } from "../contract/decide.ts";
 import { hostFactsOf } from "../contract/host-facts.ts";
-import { type Finding, stopping } from "../contract/inspection.ts";
+import { type ScopedFault, stopping } from "../contract/inspection.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { inBothForms, policyWithinSite, realRules, withHostRules, withMapped } from "../contract/mapped-addresses.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
@@ -65,8 +65,8 @@ export function desiredFromPlan(plan: NetworkPlan, hostInfo: HostInfo, config: H
 function numberServices(
   plan: NetworkPlan,
   allocations: Allocations,
-): { services: NumberedService[]; faults: Finding<FaultCode>[] } {
-  const faults: Finding<FaultCode>[] = [];
+): { services: NumberedService[]; faults: ScopedFault<FaultCode>[] } {
+  const faults: ScopedFault<FaultCode>[] = [];
   const services = plan.services.flatMap((service): NumberedService[] => {
     const { service_id: serviceId } = service;
     const refusal = refusalOf(service);

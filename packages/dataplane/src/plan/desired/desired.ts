@@ -1,7 +1,7 @@
 import type { FaultCode } from "@arctic/core/faults";
 import type { DesiredSysctl } from "../../base/linux/sysctl.ts";
 import type { SiteReport } from "../contract/gateway-report.ts";
-import type { Finding } from "../contract/inspection.ts";
+import type { ScopedFault } from "../contract/inspection.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import type { NumberedService } from "./host-info.ts";
 import type { PlainNetworks } from "./plain-networks.ts";
@@ -66,7 +66,7 @@ export interface DesiredKernel extends DesiredObjects {
   /** The packet mark of each service. A service without an allocated number has no mark. */
   readonly markByService: ReadonlyMap<string, number>;
   /** Why services cannot be carried, completely or in part. */
-  readonly faults: readonly Finding<FaultCode>[];
+  readonly faults: readonly ScopedFault<FaultCode>[];
 }
 
 export interface DesiredTunnel {
@@ -205,5 +205,5 @@ export interface InterfaceParts {
   readonly addresses: DesiredAddress[];
   readonly routes: DesiredRoute[];
   readonly sysctls: DesiredSysctl[];
-  readonly faults: Finding[];
+  readonly faults: ScopedFault[];
 }

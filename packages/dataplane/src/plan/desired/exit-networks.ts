@@ -2,7 +2,7 @@ import { type Fault, fault } from "@arctic/core/faults";
 import { overlaps } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, Prefixes, parseCidr } from "../../base/addresses/cidr.ts";
 import type { NetworkFaultCode } from "../contract/gateway-report.ts";
-import { type Finding, stopping } from "../contract/inspection.ts";
+import { type ScopedFault, stopping } from "../contract/inspection.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { atThisSite, type OwnNetwork, type RouteTable } from "../contract/route-table.ts";
 import { type HostConfig, type HostInfo, type HostRoute, uplinksOf } from "./host-info.ts";
@@ -112,7 +112,7 @@ export interface Losses {
   /** By the network's real address range. */
   readonly ofNetworks: ReadonlyMap<string, Fault<NetworkFaultCode>>;
   /** Pegasus reports the exits among these legs to their entries, which then use other exits. */
-  readonly ofLegs: readonly Finding<NetworkFaultCode>[];
+  readonly ofLegs: readonly ScopedFault<NetworkFaultCode>[];
 }
 
 /** The networks that this host cannot serve. @param remembered from {@link exitNetworksFrom}. */
@@ -143,7 +143,7 @@ export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: H
     const found = faultOf(network);
     if (found !== undefined) ofNetworks.set(formatCidr(network.real), found);
   }
-  const ofLegs = table.legs.flatMap((leg): Finding<NetworkFaultCode>[] => {
+  const ofLegs = table.legs.flatMap((leg): ScopedFault<NetworkFaultCode>[] => {
     const { serviceId, role, routes: all } = leg;
     if (joinsNetworks(leg) && all.length === 0) return [stopping("exit", fault("no_namespace"), serviceId)];
     if (role === "entry") return [];

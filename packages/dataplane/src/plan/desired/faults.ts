@@ -1,6 +1,6 @@
 import { type FactsOf, type Fault, fault } from "@arctic/core/faults";
 import { formatCidr, networkOf } from "../../base/addresses/cidr.ts";
-import { type Finding, stopping } from "../contract/inspection.ts";
+import { type ScopedFault, stopping } from "../contract/inspection.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
 import type { HostInfo } from "./host-info.ts";
 import { connectedNetworksOf } from "./host-links.ts";
@@ -12,7 +12,7 @@ export const notCarried = (facts: FactsOf<"traffic_not_carried">): Fault<"traffi
   fault("traffic_not_carried", facts);
 
 /** Services whose other end has no known Pegasus. */
-export function tcpFaults(plan: NetworkPlan): Finding[] {
+export function tcpFaults(plan: NetworkPlan): ScopedFault[] {
   const peersById = new Map(plan.peers.map((peer) => [peer.peer_id, peer]));
   return plan.services.flatMap(({ service_id, peer_id }) => {
     const peer = peersById.get(peer_id);
@@ -25,7 +25,7 @@ export function tcpFaults(plan: NetworkPlan): Finding[] {
 }
 
 /** Reports routes to networks that this host is directly connected to. Packets to those networks are not captured. */
-export function routeFaults(plan: NetworkPlan, { links }: HostInfo): Finding[] {
+export function routeFaults(plan: NetworkPlan, { links }: HostInfo): ScopedFault[] {
   const linkByNetwork = new Map(
     connectedNetworksOf(links).map(({ link, network }) => [formatCidr(network), link.name]),
   );

@@ -2,7 +2,7 @@ import type { Fault } from "@arctic/core/faults";
 import { formatCidr, networkOf } from "../../base/addresses/cidr.ts";
 import { macFrom } from "../../base/addresses/overlay.ts";
 import type { DesiredSysctl } from "../../base/linux/sysctl.ts";
-import { type Finding, stopping } from "../contract/inspection.ts";
+import { type ScopedFault, stopping } from "../contract/inspection.ts";
 import type { PlanService } from "../contract/plan.ts";
 import type { InterfaceParts, ServiceInterface } from "./desired.ts";
 import { notCarried } from "./faults.ts";
@@ -17,7 +17,7 @@ type InterfaceFault = Fault<"traffic_not_carried">;
 
 export function interfacesFrom(services: readonly NumberedService[], hostInfo: HostInfo): InterfaceParts {
   const made: ServiceInterface[] = [];
-  const faults: Finding[] = [];
+  const faults: ScopedFault[] = [];
   const names = new Set<string>();
   for (const numbered of services) {
     if (numbered.service.role !== "entry" || numbered.service.interface === undefined) continue;
@@ -99,7 +99,7 @@ function conflictOnLan(addresses: readonly string[], { addressOwners }: HostInfo
 }
 
 /** IPv6 addresses that another host uses, as the kernel's duplicate address detection (RFC 4862) found. */
-function duplicateFaults(made: readonly ServiceInterface[], links: readonly HostLink[]): Finding[] {
+function duplicateFaults(made: readonly ServiceInterface[], links: readonly HostLink[]): ScopedFault[] {
   return made.flatMap(({ numbered, link }) => {
     const duplicates = links.find(({ name }) => name === link)?.addresses.filter(({ dadFailed }) => dadFailed) ?? [];
     return duplicates.map(({ cidr }) => {

@@ -1,7 +1,7 @@
 import { type Fault, fault } from "@arctic/core/faults";
 import { OVERLAY_NETWORK, overlayAddress, overlayMac, pairVni, VXLAN_GATEWAY } from "../../base/addresses/overlay.ts";
 import type { DesiredSysctl } from "../../base/linux/sysctl.ts";
-import { type Finding, stopping } from "../contract/inspection.ts";
+import { type ScopedFault, stopping } from "../contract/inspection.ts";
 import type { NetworkPlan, PlanPeer } from "../contract/plan.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { packetPort } from "./allocation.ts";
@@ -55,14 +55,14 @@ export function tunnelledPeers(
   table: RouteTable,
   hostInfo: HostInfo,
   config: HostConfig,
-): { peers: TunnelledPeer[]; faults: Finding[] } {
+): { peers: TunnelledPeer[]; faults: ScopedFault[] } {
   const peersById = new Map(plan.peers.map((peer) => [peer.peer_id, peer]));
   const live = plan.services.filter((service) => service.refuse === undefined);
   // In the host's namespace, firewalls and the leak guard know the users' packets by their VXLAN devices.
   const plainByPeer = config.hasInnerNamespace ? plainNetworksOf(table, hostInfo.plain) : undefined;
   const peerIdByVni = new Map<number, string>();
   const peers: TunnelledPeer[] = [];
-  const faults: Finding[] = [];
+  const faults: ScopedFault[] = [];
   for (const peerId of [...new Set(live.map((service) => service.peer_id))].sort()) {
     const found = tunnelledPeer(plan.peer_id, peerId, peersById.get(peerId), hostInfo, config, peerIdByVni);
     const plain = plainByPeer?.get(peerId) ?? NO_PLAIN_NETWORKS;

@@ -20,7 +20,7 @@ const desiredFor = (...services: Parameters<typeof plan>[0]) =>
 
 describeUnlessMissing(await missingForWorld(), "the features of a host's kernel", () => {
   test("no module is reported on a host that has them all", async () => {
-    expect(await new KernelModules(createRunner()).findings(desiredFor(onLan("entry")))).toEqual([]);
+    expect(await new KernelModules(createRunner()).faults(desiredFor(onLan("entry")))).toEqual([]);
   });
 
   test.each([
@@ -30,15 +30,15 @@ describeUnlessMissing(await missingForWorld(), "the features of a host's kernel"
     ["sch_htb", "htb"],
     ["nft_tproxy", "tproxy"],
   ])("a missing module %s is named, and no other", async (module, word) => {
-    const findings = await new KernelModules(runnerWithout(word)).findings(desiredFor(routed("entry"), onLan("entry")));
-    expect(findings).toMatchObject([{ code: "module_missing" }]);
-    expect(findings.map(faultText)).toEqual([expect.stringContaining(`modprobe ${module},`)]);
+    const faults = await new KernelModules(runnerWithout(word)).faults(desiredFor(routed("entry"), onLan("entry")));
+    expect(faults).toMatchObject([{ code: "module_missing" }]);
+    expect(faults.map(faultText)).toEqual([expect.stringContaining(`modprobe ${module},`)]);
   });
 
   test("a missing module that no service needs is only a note", async () => {
     const unlimited = { ...routed("entry"), bandwidth_limit_mbps: 0 };
-    const findings = await new KernelModules(runnerWithout("htb")).findings(desiredFor(unlimited));
-    expect(findings).toMatchObject([{ code: "optional_module_missing", severity: "info" }]);
+    const faults = await new KernelModules(runnerWithout("htb")).faults(desiredFor(unlimited));
+    expect(faults).toMatchObject([{ code: "optional_module_missing", severity: "info" }]);
   });
 
   test.each(["192.0.2.2", "2001:db8::2"])("the neighbour %s is probed without the program ip", async (address) => {

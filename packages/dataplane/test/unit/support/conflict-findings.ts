@@ -1,5 +1,5 @@
 import { faultText } from "@arctic/core/faults";
-import { type ConflictInput, findingsFrom } from "../../../src/monitoring/diagnose/conflict-findings.ts";
+import { type ConflictInput, faultsFrom } from "../../../src/monitoring/diagnose/conflict-faults.ts";
 import { LINKS, ROUTED, route, routesOf, service } from "./example.ts";
 
 const routes = [{ route_id: 1, priority: 0, dest_cidr: "10.71.3.0/24" }];
@@ -10,8 +10,8 @@ export const HOME = service(ROUTED, "exit", {
 });
 
 /** Returns the conflicts on a gateway with an entry. `input` overrides the defaults, which cause no conflicts. */
-export function findingsOn(input: Pick<ConflictInput, "chains"> & Partial<ConflictInput>): string[] {
-  return findingsFrom({
+export function faultsOn(input: Pick<ConflictInput, "chains"> & Partial<ConflictInput>): string[] {
+  return faultsFrom({
     links: LINKS,
     routes: [...routesOf(LINKS), route("0.0.0.0/0", "wan0")],
     services: [OFFICE],
@@ -22,5 +22,5 @@ export function findingsOn(input: Pick<ConflictInput, "chains"> & Partial<Confli
     hasBbr: true,
     peersBehindVpn: [],
     ...input,
-  }).map((finding) => `${finding.part ?? finding.severity}: ${faultText(finding)}`);
+  }).map((fault) => `${fault.part ?? fault.severity}: ${faultText(fault)}`);
 }

@@ -4,8 +4,8 @@ import { hideSecrets } from "@arctic/client/portable";
 import { type ProblemBody, type ProblemCode, STATUS_BY_CODE } from "@arctic/client/schema";
 
 /** The refusal of a request, as the caller sees it. The message says what happened, to what, and what to do. */
-export class Problem extends Error {
-  override readonly name = "Problem";
+export class Refusal extends Error {
+  override readonly name = "Refusal";
   readonly code: ProblemCode;
   readonly status: number;
   readonly details: unknown;

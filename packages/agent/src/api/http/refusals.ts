@@ -1,14 +1,14 @@
 import type { ProblemCode } from "@arctic/client/schema";
-import { Problem } from "@arctic/controlplane/agent";
+import { Refusal } from "@arctic/controlplane/agent";
 import type { Rejection, RejectionCode } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
 import type * as z from "zod";
 
 /** Turns an error into a refusal. Returns `undefined` for a bug, whose details the caller must not see. */
-export function problemFromError(error: unknown): Problem | undefined {
-  if (error instanceof Problem) return error;
+export function refusalFromError(error: unknown): Refusal | undefined {
+  if (error instanceof Refusal) return error;
   if (error instanceof StoreError) {
-    return new Problem(
+    return new Refusal(
       "STORAGE_FULL",
       `${error.isInEffect ? "" : "nothing was changed, because "}the change could not be written to disk: ${error.message}`,
       error.isInEffect ? { is_in_effect: true } : undefined,
@@ -17,13 +17,13 @@ export function problemFromError(error: unknown): Problem | undefined {
   return undefined;
 }
 
-export function problemFromRejection(rejection: Rejection): Problem {
-  return new Problem(CODE_BY_REJECTION[rejection.code] ?? "INVALID_REQUEST", rejection.message);
+export function refusalFromRejection(rejection: Rejection): Refusal {
+  return new Refusal(CODE_BY_REJECTION[rejection.code] ?? "INVALID_REQUEST", rejection.message);
 }
 
-/** Throws Problem if core has rejected an input. */
+/** Throws Refusal if core has rejected an input. */
 export function throwIfRejected(rejection: Rejection | undefined): void {
-  if (rejection !== undefined) throw problemFromRejection(rejection);
+  if (rejection !== undefined) throw refusalFromRejection(rejection);
 }
 
 const CODE_BY_REJECTION: Partial<Record<RejectionCode, ProblemCode>> = {
@@ -45,11 +45,11 @@ const CODE_BY_REJECTION: Partial<Record<RejectionCode, ProblemCode>> = {
 };
 
 /** Returns the refusal of a malformed request. Its message starts with the invalid field. */
-export function problemFromIssues(where: string, error: z.ZodError): Problem {
+export function refusalFromIssues(where: string, error: z.ZodError): Refusal {
   const issues = error.issues.map(({ path, message, code }) => ({ path: [where, ...path].join("."), message, code }));
   const [first] = error.issues;
   const place = [where, ...(first?.path ?? [])].join(".");
-  return new Problem(codeOfIssue(first), `${place}: ${first?.message ?? "malformed"}`, { issues: issues.slice(0, 20) });
+  return new Refusal(codeOfIssue(first), `${place}: ${first?.message ?? "malformed"}`, { issues: issues.slice(0, 20) });
 }
 
 function codeOfIssue(issue: z.core.$ZodIssue | undefined): ProblemCode {

@@ -2,7 +2,7 @@ import { MAX_IMPORTED } from "@arctic/client/schema";
 import { type Failure, usageFailure } from "../host/failure.ts";
 
 /** Refuses an imported file. The text must not quote a value that may be a secret. */
-export function mistakeAt(line: number, text: string): Failure {
+export function failureAt(line: number, text: string): Failure {
   return usageFailure(`line ${line}: ${text.replace(/\.$/, "")}.`, "Nothing was changed.");
 }
 

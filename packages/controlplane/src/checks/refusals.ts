@@ -19,22 +19,22 @@ import { type Cidr, networkOf, parseCidr } from "@arctic/core/cidr";
 import { delegatedGroups } from "@arctic/core/internal";
 import { forbiddenKindOf } from "@arctic/dataplane/internal/addresses";
 import { selectsAny } from "../plan/revoked-keys.ts";
-import { delegationMistakes } from "./delegation-mistakes.ts";
+import { delegationRefusals } from "./delegation-refusals.ts";
 import {
   type Draft,
   delegationAfter,
   deviceRangeOf,
+  type EditRefusal,
   itemsAfter,
   lansAmong,
   lastingDevices,
-  type Mistake,
   networksToEnforce,
   untouched,
 } from "./draft.ts";
-import { nameMistakes } from "./name-mistakes.ts";
+import { nameRefusals } from "./name-refusals.ts";
 
 /** Yields the mistakes of the edits. Only edits are blamed: a conflict between two other items blocks nothing. */
-export function* mistakesIn(draft: Draft): Generator<Mistake> {
+export function* refusalsIn(draft: Draft): Generator<EditRefusal> {
   const servers = itemsAfter(draft.present.servers, draft.servers);
   const access = new Access(
     networksToEnforce(draft),
@@ -44,17 +44,17 @@ export function* mistakesIn(draft: Draft): Generator<Mistake> {
     [],
     draft.present.access.hosts,
   );
-  yield* delegationMistakes(draft);
-  yield* networkMistakes(draft, access);
-  yield* rangeMistakes(draft);
-  yield* deviceMistakes(draft, access);
-  yield* nameMistakes(draft, access);
-  yield* ruleMistakes(draft, access);
-  yield* renameMistakes(draft);
+  yield* delegationRefusals(draft);
+  yield* networkRefusals(draft, access);
+  yield* rangeRefusals(draft);
+  yield* deviceRefusals(draft, access);
+  yield* nameRefusals(draft, access);
+  yield* ruleRefusals(draft, access);
+  yield* renameRefusals(draft);
 }
 
 /** A rename must not give a device or a network the access of a rule that has the new name already. */
-function* renameMistakes({ present, networks, devices, rules }: Draft): Generator<Mistake> {
+function* renameRefusals({ present, networks, devices, rules }: Draft): Generator<EditRefusal> {
   for (const edit of [...networks, ...devices]) {
     const name = edit.after?.name;
     if (edit.before === undefined || name === undefined || name === edit.before.name) continue;
@@ -69,7 +69,7 @@ function* renameMistakes({ present, networks, devices, rules }: Draft): Generato
   }
 }
 
-function* networkMistakes(draft: Draft, access: Access): Generator<Mistake> {
+function* networkRefusals(draft: Draft, access: Access): Generator<EditRefusal> {
   const devices = itemsAfter(draft.present.devices, draft.devices);
   const deviceNames = new Set(devices.flatMap(({ name }) => [name, lanNameOf(name)]));
   const lasting = lastingDevices(draft);
@@ -94,14 +94,14 @@ function* networkMistakes(draft: Draft, access: Access): Generator<Mistake> {
       yield { edit, code: "INVALID_CIDR", message };
       continue;
     }
-    const misshapen = edit.after && ownAddressMistake(edit.after);
+    const misshapen = edit.after && ownAddressRefusal(edit.after);
     const message = conflictOf(edit) ?? takenAddress(edit, draft);
     if (misshapen !== undefined) yield { edit, code: "INVALID_REQUEST", message: misshapen };
     else if (message !== undefined) yield { edit, code: "CONFLICT", message };
   }
 }
 
-function ownAddressMistake(network: Network): string | undefined {
+function ownAddressRefusal(network: Network): string | undefined {
   const { name, own_address, own_prefix_length, masquerade } = network;
   if (!own_address)
     return own_prefix_length ? `the network ${name} has own_prefix_length without own_address` : undefined;
@@ -140,7 +140,7 @@ function usersOf(network: string, { present, rules }: Draft): string | undefined
   return `rules still refer to the network ${network}: first change or delete ${names}`;
 }
 
-function* rangeMistakes(draft: Draft): Generator<Mistake> {
+function* rangeRefusals(draft: Draft): Generator<EditRefusal> {
   const { range: edit } = draft;
   const range = parseCidr(edit?.after ?? "");
   if (edit === undefined || range === undefined) return;
@@ -151,7 +151,7 @@ function* rangeMistakes(draft: Draft): Generator<Mistake> {
     yield { edit, code: "CONFLICT", message: `${edit.after} overlaps the network ${other.name}: choose another range` };
 }
 
-function* deviceMistakes(draft: Draft, access: Access): Generator<Mistake> {
+function* deviceRefusals(draft: Draft, access: Access): Generator<EditRefusal> {
   if (draft.devices.length === 0) return;
   const rangeText = deviceRangeOf(draft);
   const range = parseCidr(rangeText ?? "");
@@ -187,7 +187,7 @@ function* deviceMistakes(draft: Draft, access: Access): Generator<Mistake> {
   }
 }
 
-function* ruleMistakes(draft: Draft, access: Access): Generator<Mistake> {
+function* ruleRefusals(draft: Draft, access: Access): Generator<EditRefusal> {
   const { present } = draft;
   let withExpired: Access | undefined;
   for (const edit of draft.rules) {

@@ -14,7 +14,7 @@ export function withUplinks(trace: Trace, uplinks: readonly UplinkObservation[] 
 }
 
 /** Reports the uplinks that do not work. Services continue over the other uplinks. */
-export function uplinkFindings(uplinks: readonly UplinkObservation[] = []): Inspection["findings"] {
+export function uplinkFaults(uplinks: readonly UplinkObservation[] = []): Inspection["findings"] {
   return uplinks
     .filter(({ state }) => state !== "up" && state !== "unknown")
     .map(({ name, is_backup, reason }) => ({

@@ -3,7 +3,7 @@
 import { networksOfDevice, overlaps } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
 import { delegatedGroups } from "@arctic/core/internal";
-import { type Draft, delegationAfter, type Edit, itemsAfter, lansAmong, type Mistake } from "./draft.ts";
+import { type Draft, delegationAfter, type Edit, type EditRefusal, itemsAfter, lansAmong } from "./draft.ts";
 
 /** The names and the LANs of a network, a device or a server. */
 interface Item {
@@ -13,7 +13,7 @@ interface Item {
 }
 
 /** Blames the delegation for its new groups and its new range, and other edits for their new names and addresses. */
-export function* delegationMistakes(draft: Draft): Generator<Mistake> {
+export function* delegationRefusals(draft: Draft): Generator<EditRefusal> {
   const after = delegationAfter(draft);
   const range = parseCidr(after?.range ?? "");
   if (after === undefined || range === undefined) return;
@@ -47,7 +47,7 @@ export function* delegationMistakes(draft: Draft): Generator<Mistake> {
   }
 }
 
-function conflict(edit: Edit<unknown>, message: string): Mistake {
+function conflict(edit: Edit<unknown>, message: string): EditRefusal {
   return { edit, code: "CONFLICT", message };
 }
 

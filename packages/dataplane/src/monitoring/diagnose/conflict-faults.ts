@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { fault } from "@arctic/core/faults";
 import { contains } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, moved, networkOf, single } from "../../base/addresses/cidr.ts";
-import { type Finding, stopping } from "../../plan/contract/inspection.ts";
+import { type ScopedFault, stopping } from "../../plan/contract/inspection.ts";
 import { rankRoutes } from "../../plan/contract/match.ts";
 import type { PlanService } from "../../plan/contract/plan.ts";
 import { RESOLVER_PORT } from "../../plan/contract/resolver.ts";
@@ -42,23 +42,23 @@ export interface ConflictInput extends Pick<HostInfo, "links" | "routes"> {
 }
 
 /** Lists the conflicts. Pure: the same input gives the same findings in the same order. */
-export function findingsFrom(input: ConflictInput): Finding[] {
+export function faultsFrom(input: ConflictInput): ScopedFault[] {
   const { services, pegasusPort, tunnelPort } = input;
   const hasForeignFirewall = input.hasVeth && input.chains.some(({ hook }) => hook !== undefined);
   return [
     ...(hasForeignFirewall
-      ? [...services.flatMap((service) => forwardFindings(service, input)), ...uplinkFindings(input)]
+      ? [...services.flatMap((service) => forwardFaults(service, input)), ...uplinkFaults(input)]
       : []),
-    ...(services.some(({ role }) => role === "exit") ? portFindings(input, "tcp", pegasusPort) : []),
-    ...(tunnelPort === undefined ? [] : portFindings(input, "tunnel", tunnelPort)),
-    ...devicePortFindings(input),
-    ...resolverFindings(input),
+    ...(services.some(({ role }) => role === "exit") ? portFaults(input, "tcp", pegasusPort) : []),
+    ...(tunnelPort === undefined ? [] : portFaults(input, "tunnel", tunnelPort)),
+    ...devicePortFaults(input),
+    ...resolverFaults(input),
     ...(input.hasBbr ? [] : [NO_BBR]),
-    ...vpnFindings(input),
+    ...vpnFaults(input),
   ];
 }
 
-const NO_BBR: Finding = { ...fault("no_bbr"), severity: "warning" };
+const NO_BBR: ScopedFault = { ...fault("no_bbr"), severity: "warning" };
 
 /**
  * Returns the interfaces through which the host reaches a network or parts of it. For clients at any address (/0),
@@ -134,7 +134,7 @@ const replyTo = (probe: Probe): Probe => ({
  * Reports routes for which the firewall drops all TCP. If the firewall passes some TCP, it is assumed to work as its
  * owner intends.
  */
-function forwardFindings(service: PlanService, input: ConflictInput): Finding[] {
+function forwardFaults(service: PlanService, input: ConflictInput): ScopedFault[] {
   const { chains } = input;
   const ways = waysOf(service, input);
   const dropperOf = (probes: readonly Probe[]): ForeignChain | undefined => {
@@ -172,7 +172,7 @@ function forwardFindings(service: PlanService, input: ConflictInput): Finding[] 
  * Reports a firewall rule for the veth that names no incoming interface. Such a rule lets other machines on the uplink
  * into the remote site.
  */
-function uplinkFindings(input: ConflictInput): Finding[] {
+function uplinkFaults(input: ConflictInput): ScopedFault[] {
   const { chains, services } = input;
   const entries = services.filter(({ role }) => role === "entry").flatMap((service) => waysOf(service, input).flat());
   const open = [...uplinksOf(input)].flatMap((uplink) => {
@@ -193,7 +193,7 @@ function uplinkFindings(input: ConflictInput): Finding[] {
 }
 
 /** Reports a closed port of Pegasus or of the tunnel. Traffic may still pass, because this host also dials out. */
-function portFindings(input: ConflictInput, part: "tcp" | "tunnel", port: number): Finding[] {
+function portFaults(input: ConflictInput, part: "tcp" | "tunnel", port: number): ScopedFault[] {
   const drops = portDrops(input, part === "tcp" ? "tcp" : "udp", port);
   return drops.map((drop) => stopping(part, fault("port_closed", { cause: part, ...drop })));
 }
@@ -218,14 +218,14 @@ function portDrops({ chains, links }: ConflictInput, protocol: "tcp" | "udp", po
 }
 
 /** Reports a closed device port as `info`, because it does not stop any service. */
-function devicePortFindings(input: ConflictInput): Finding[] {
+function devicePortFaults(input: ConflictInput): ScopedFault[] {
   const { devicePort: port } = input;
   const drops = port === undefined ? [] : portDrops(input, "udp", port);
   return drops.map((drop) => ({ ...fault("device_port_closed", drop), severity: "info" }));
 }
 
 /** Reports each chain that drops the resolver's queries from a LAN or from devices. This stops no service either. */
-function resolverFindings({ resolver, devicePort, chains }: ConflictInput): Finding[] {
+function resolverFaults({ resolver, devicePort, chains }: ConflictInput): ScopedFault[] {
   const { served = [], target } = resolver ?? {};
   const ofDevices = target && devicePort ? [{ link: DEVICE_LINK, network: everything(4), address: target }] : [];
   const drops = [...served, ...ofDevices].flatMap(({ link: inLink, network: source, address }) =>
@@ -243,7 +243,7 @@ function resolverFindings({ resolver, devicePort, chains }: ConflictInput): Find
   });
 }
 
-function vpnFindings({ peersBehindVpn }: ConflictInput): Finding[] {
+function vpnFaults({ peersBehindVpn }: ConflictInput): ScopedFault[] {
   return peersBehindVpn.map(({ peer, address, link }) => ({
     ...fault("peer_behind_vpn", { peer_name: peer, address, link }),
     severity: "info",

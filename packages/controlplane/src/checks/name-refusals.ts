@@ -10,26 +10,26 @@ import {
 import { parseAddress } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
 import { answersItself } from "@arctic/core/internal";
-import { flawOfDomain } from "../names/forwarding.ts";
-import { type Draft, type Edit, itemsAfter, type Mistake, untouched } from "./draft.ts";
+import { faultOfDomain } from "../names/forwarding.ts";
+import { type Draft, type Edit, type EditRefusal, itemsAfter, untouched } from "./draft.ts";
 
 const MAX_LISTED = 5;
 
 /** @param access the networks and servers after the edits */
-export function* nameMistakes(draft: Draft, access: Access): Generator<Mistake> {
+export function* nameRefusals(draft: Draft, access: Access): Generator<EditRefusal> {
   const { present } = draft;
   if (present.servers.length + present.domains.length + draft.servers.length + draft.domains.length === 0) return;
-  yield* mistakesOf(draft.networks, networkCheck(draft, access));
-  yield* mistakesOf(draft.devices, deviceCheck(draft));
-  yield* mistakesOf(draft.servers, serverCheck(draft, access));
-  yield* mistakesOf(draft.domains, domainCheck(draft, access));
-  yield* mistakesOf(draft.clusterDomain ? [draft.clusterDomain] : [], clusterDomainCheck(draft));
+  yield* refusalsOf(draft.networks, networkCheck(draft, access));
+  yield* refusalsOf(draft.devices, deviceCheck(draft));
+  yield* refusalsOf(draft.servers, serverCheck(draft, access));
+  yield* refusalsOf(draft.domains, domainCheck(draft, access));
+  yield* refusalsOf(draft.clusterDomain ? [draft.clusterDomain] : [], clusterDomainCheck(draft));
 }
 
 /** Returns the reason why an edit cannot be stored, or undefined. */
 type Check<T> = (edit: Edit<T>) => string | undefined;
 
-function* mistakesOf<T>(edits: readonly Edit<T>[], check: Check<T>): Generator<Mistake> {
+function* refusalsOf<T>(edits: readonly Edit<T>[], check: Check<T>): Generator<EditRefusal> {
   for (const edit of edits) {
     const message = check(edit);
     if (message !== undefined) yield { edit, code: "CONFLICT", message };
@@ -137,7 +137,7 @@ function domainCheck(draft: Draft, access: Access): Check<ForwardedDomain> {
     if (after === undefined) return undefined;
     if (answersItself(after) ? after.name === clusterDomain : isWithin(after.name, clusterDomain))
       return `the gateways answer for ${clusterDomain} themselves, so ${after.name} cannot be forwarded: forward another domain, or first change the cluster domain with arctic names domain`;
-    const flaw = flawOfDomain(access, after);
+    const flaw = faultOfDomain(access, after);
     return flaw && `the domain ${after.name}: ${faultText(flaw)}`;
   };
 }
