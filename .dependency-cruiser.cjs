@@ -84,7 +84,7 @@ module.exports = {
         "The control plane knows only the pure contract of the data plane, and nothing of the programs that use it.",
       severity: "error",
       from: { path: "^packages/controlplane/src" },
-      to: { path: "^packages/(agent|cli|dashboard|dataplane/src/(?!internal-plan|base/addresses/forbidden))" },
+      to: { path: "^packages/(agent/|cli/|dashboard/|dataplane/src/(?!internal-plan|base/addresses/forbidden))" },
     },
     {
       name: "core-depends-on-little",
