@@ -21,6 +21,8 @@ export class CatchUp {
   readonly #search: SeedSearch;
   #stage: SyncStatus["catching_up"] = "searching";
   #isLeaving = false;
+  /** When a call of `synced` last did this work. Monotonic. */
+  #polledAt = Number.NEGATIVE_INFINITY;
   /** True once a comparison has shown this node's status to another node, which may be waiting for it. */
   #isAwaited = false;
   #device: Device | undefined;
@@ -43,7 +45,13 @@ export class CatchUp {
 
   start(device: Device): void {
     this.#device = device;
-    device.beginSync = () => this.#begin(device);
+    device.beginSync = () => {
+      const hasPassed = this.#begin(device);
+      return () => {
+        this.#polledAt = clock.elapsedMs();
+        return hasPassed();
+      };
+    };
     device.onStop(() => this.#cancelPoll?.());
     this.reset();
   }
@@ -62,6 +70,7 @@ export class CatchUp {
       quietMs = isQuiet ? quietMs + POLL_MS : 0;
       size = device.node.registry.size;
       if (!isGreeted(device) || (quietMs < QUIET_MS && !this.#isAwaited)) return;
+      if (clock.elapsedMs() < this.#polledAt + POLL_MS) return;
       if (check?.node !== device.node) check = { node: device.node, hasPassed: this.#begin(device) };
       if (!check.hasPassed()) device.engine.tryFeed({ type: "wake" });
     };
