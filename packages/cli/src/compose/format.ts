@@ -65,6 +65,7 @@ const FIELD_ORDER = [
   "description",
   "address",
   "network",
+  "refused_ipv6",
   "public_key",
   "expires_at",
   "dns",

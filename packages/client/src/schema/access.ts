@@ -2,7 +2,7 @@ import { MOST, readPortList, readPorts, readSelector } from "@arctic/core/access
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { foldedWord, interfaceAddressReader, momentReader, type Reading } from "@arctic/core/readers";
 import * as z from "zod";
-import { cidr, instant, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
+import { cidr, instant, integer, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
 import {
   changed,
@@ -34,7 +34,7 @@ export const networkInputSchema = z.strictObject({
   /** Whether `cidr` is a single IPv4 address that the one gateway assigns to itself. */
   own_address: yesOrNo.optional(),
   /** The prefix length of that address on the gateway's interface for devices. Default: 32. */
-  own_prefix_length: z.int().min(8).max(32).optional(),
+  own_prefix_length: integer(8, 32).optional(),
   description: policyDescription,
 } satisfies SchemasFor<typeof POLICY_FIELDS.network & { name: string }>);
 export type NetworkInput = z.infer<typeof networkInputSchema>;

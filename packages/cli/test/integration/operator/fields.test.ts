@@ -16,7 +16,8 @@ import {
 import { createDeviceKeys } from "@arctic/agent/client/portable";
 import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
-import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
+import { afterAll, beforeAll, beforeEach, expect, test, vi } from "vitest";
 
 const { public_key } = createDeviceKeys();
 
@@ -30,12 +31,22 @@ const populated = (gateway: PeerId) => ({
     masquerade: true,
     description: "Shop in Lyon, $FLOOR 2",
   },
+  // A gateway's own address can be neither mapped nor masqueraded, so it needs a second network.
+  host: {
+    cidr: "10.6.0.1/32",
+    peer_ids: [gateway],
+    groups: ["hosts"],
+    masquerade: false,
+    own_address: true,
+    own_prefix_length: 24,
+  },
   device: {
     peer_id: gateway,
     public_key,
     address: "10.213.0.9",
     network: "10.8.0.0/24",
     more_networks: ["10.9.0.0/24"],
+    refused_ipv6: ["fd00:9::2/128"],
     groups: ["staff"],
     expires_at: "2099-01-01T00:00:00.000Z",
     routes: ["10.1.0.0/24"],
@@ -70,12 +81,15 @@ let full: ReturnType<typeof populated>;
 beforeAll(async () => {
   office = await startOffice(1);
   full = populated(office.cluster.at(0).made.peer_id);
+  office.dataplanes[0]?.restart(reportWith(["10.1.0.1/24"], { plan_level: 1 }));
+  await vi.waitFor(() => office.client.putNetwork("own", full.host), { timeout: 60_000, interval: 200 });
 });
 afterAll(() => office.remove());
 beforeEach(() => write(full));
 
-async function write({ network, device, rule, server, domain, defaults }: typeof full): Promise<void> {
+async function write({ network, host, device, rule, server, domain, defaults }: typeof full): Promise<void> {
   await office.client.putNetwork("shop", network);
+  await office.client.putNetwork("own", host);
   await office.client.putDevice("router", device, { reinstate: true });
   await office.client.putRule("till", rule);
   await office.client.putServer("stock", server);
@@ -88,6 +102,7 @@ async function read() {
   const named = <T extends { name: string }>(all: T[], name: string) => all.find((one) => one.name === name) as T;
   return {
     network: named(await client.allNetworks(), "shop"),
+    host: named(await client.allNetworks(), "own"),
     device: named(await client.allDevices(), "router"),
     rule: named(await client.allRules(), "till"),
     server: await client.getServer("stock"),
@@ -103,6 +118,7 @@ async function strip(): Promise<void> {
   await client.putDomain("corp.example", { to: ["10.1.0.6"] });
   await client.putServer("stock", { addresses: ["10.1.0.11"] });
   await client.putNetwork("shop", { cidr: full.network.cidr, peer_ids: full.network.peer_ids });
+  await client.putNetwork("own", { cidr: full.host.cidr, peer_ids: full.host.peer_ids });
   await client.putDevice("router", { peer_id: full.device.peer_id, public_key, address: "10.213.0.10" });
   await client.putDeviceDefaults({});
 }
@@ -117,13 +133,16 @@ test("the populated resources have every field of their schemas and tables", asy
     domain: domainInputSchema.shape,
   };
   const keysOf = (types: object) => Object.entries(types).map(([type, fields]) => [type, Object.keys(fields).sort()]);
-  expect(keysOf(full)).toEqual(keysOf({ ...schemas, defaults: deviceSettingsSchema.shape }));
-  expect(keysOf(full)).toEqual(keysOf({ ...POLICY_FIELDS, defaults: DEFAULTS_FIELDS }));
+  const { host, ...others } = full;
+  const all = { ...others, network: { ...full.network, ...host } };
+  expect(keysOf(all)).toEqual(keysOf({ ...schemas, defaults: deviceSettingsSchema.shape }));
+  expect(keysOf(all)).toEqual(keysOf({ ...POLICY_FIELDS, defaults: DEFAULTS_FIELDS }));
   expect(await read()).toMatchObject(full);
 });
 
 test("an update by the CLI keeps the other fields", async () => {
   await office.founder.ok("networks update shop --group outlets");
+  await office.founder.ok("networks update own --group gateways");
   await office.founder.ok("devices update router --mtu 1290");
   await office.founder.ok("access update till --ports tcp/80");
   await office.founder.ok("names update stock 10.1.0.12");
@@ -133,6 +152,7 @@ test("an update by the CLI keeps the other fields", async () => {
     server: { ...full.server, addresses: ["10.1.0.12"] },
     domain: { ...full.domain, to: ["stock"] },
     network: { ...full.network, groups: ["outlets"] },
+    host: { ...full.host, groups: ["gateways"] },
     device: { ...full.device, mtu: 1290 },
     rule: { ...full.rule, ports: ["tcp/80"] },
     defaults: { ...full.defaults, mtu: 1390 },
@@ -157,9 +177,10 @@ test("a rollback brings every field back", async () => {
 });
 
 test("the client's inputs and the base values of the dashboard's forms have every field", async () => {
-  const { network, device, rule, server, domain, defaults } = await read();
+  const { network, host, device, rule, server, domain, defaults } = await read();
   const inputs = {
     network: inputOfNetwork(network),
+    host: inputOfNetwork(host),
     device: inputOfDevice(device),
     rule: inputOfRule(rule),
     server: valueOfServer(server),
@@ -168,6 +189,7 @@ test("the client's inputs and the base values of the dashboard's forms have ever
   expect({ ...inputs, defaults: full.defaults }).toEqual(full);
   expect({
     network: fieldsOf(POLICY_FIELDS.network, network),
+    host: fieldsOf(POLICY_FIELDS.network, host),
     device: fieldsOf(POLICY_FIELDS.device, device),
     rule: fieldsOf(POLICY_FIELDS.rule, rule),
     server: fieldsOf(POLICY_FIELDS.server, server),
