@@ -40,7 +40,6 @@ export {
   announcedKeysOf,
   type DeviceService,
   deviceServiceOf,
-  key,
 } from "./records/device-service.ts";
 export { gatewaysAhead, gatewaysWithoutKey, isMember } from "./records/failover-state.ts";
 export { GATEWAY_REPORT, withFormerNames } from "./records/gateway-hosts.ts";

@@ -3,7 +3,9 @@
 import type { PeerBody } from "@arctic/core";
 import * as z from "zod";
 
-const serviceSchema = z.object({ public_key: z.string().regex(/^[\w-]{43}$/), port: z.int().min(1).max(65_535) });
+const key = z.string().regex(/^[\w-]{43}$/);
+
+const serviceSchema = z.object({ public_key: key, port: z.int().min(1).max(65_535) });
 
 /** The field `devices` of a peer's record. */
 export type DeviceService = z.infer<typeof serviceSchema>;
@@ -11,8 +13,6 @@ export type DeviceService = z.infer<typeof serviceSchema>;
 export function deviceServiceOf(body: PeerBody | undefined): DeviceService | undefined {
   return serviceSchema.safeParse((body as { readonly devices?: unknown } | undefined)?.devices).data;
 }
-
-export const key = z.string().regex(/^[\w-]{43}$/);
 
 const announcedKeysSchema = z.object({
   /** The public key with which the peer serves devices outside a failover. */
