@@ -182,6 +182,32 @@ it("an agent opens the state of 0.7, with its suspension, rules for a gateway an
   }).toMatchObject(expected);
 });
 
+it("an agent opens the state of 0.8, with its own address, rule for a host's id and log of devices", async () => {
+  const { at, json } = open("cluster-0.8");
+  const { now, operator, plan, ...expected } = json("expected.json");
+  travelTo(now);
+  const dataplane = startScriptedDataplane(at("dataplane.sock"), reportWith(["10.1.0.1/24"], { plan_level: 1 }));
+  dataplane.devicePort = 51_830;
+  onTestFinished(() => dataplane.close());
+  const agent = await startTestAgent(at("roots.json"), {
+    stateDir: at("state"),
+    allowLoopbackPeers: false,
+    dataplaneSocket: at("dataplane.sock"),
+    signInPort: 0,
+    signInHost: "127.0.0.1",
+  });
+  onTestFinished(agent.remove);
+  const client = clientOf(agent, operator);
+  expect({
+    networks: await client.allNetworks(),
+    rules: await client.allRules(),
+    devices: await client.allDevices(),
+  }).toMatchObject(expected);
+  // The plan has the device that a person has enrolled, but not the one that the person has deleted.
+  const { own_addresses, devices } = plan;
+  await expect.poll(() => dataplane.plan?.access, { timeout: 60_000 }).toMatchObject({ own_addresses, devices });
+});
+
 it("the CLI reads a shared ticket of version 1", () => {
   const { at, json } = open("shared-ticket-1");
   const ticket = sharedTicketFrom(readFileSync(at("ticket.txt"), "utf8"));
@@ -229,6 +255,15 @@ it("a node opens the store of a fleet of 0.7, and gives its shared values to a h
   await expect.poll(() => newcomer.flags.get("checkout")).toBe(false);
 });
 
+it("a node opens the store of a fleet of 0.8, whose deleted values stay deleted after their deletions have expired", async () => {
+  const { at, json } = open("fleet-0.8");
+  const { now, secret, flags } = json("expected.json");
+  travelTo(now);
+  const node = await openNode({ kinds: {}, shared: { flags: z.boolean() }, secret, store: at("seed.db") });
+  onTestFinished(() => node.close());
+  expect(node.flags.list()).toMatchObject(flags);
+});
+
 it("an agent reads the notifications of version 1", () => {
   const { at, json } = open("notifications-1");
   expect(new StateFile(at("notifications.json"), silentLog).read()).toMatchObject(json("expected.json"));
@@ -258,7 +293,7 @@ it.each([1, 2])("a team opens a store of version %i", async (version) => {
   ).toEqual(members);
 });
 
-it.each(["plan-1", "dataplane-0.5", "dataplane-0.6", "dataplane-0.7"])(
+it.each(["plan-1", "dataplane-0.5", "dataplane-0.6", "dataplane-0.7", "dataplane-0.8"])(
   "the data plane reads the plan of version 1 in %s",
   async (name) => {
     const { at, json } = open(name);
