@@ -18,6 +18,7 @@ await main(() => {
 });
 
 function record(version, checkout) {
+  if (!/^\d+\.\d+\.\d+$/.test(version)) throw new Failure(`"${version}" is not a version such as 0.8.0.`);
   const text = [...surfaceOf(checkout)].map(([name, content]) => `${FILE_MARK}${name}\n${content}`).join("");
   writeFileSync(join(RECORDS, `${version}.txt`), text, { flag: "wx" });
 }
