@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { countMarkedTables, measuredVersion, withRecordedTables } from "./support/bench-page.mjs";
+import { markedRuns, measuredCommit, measuredVersion, withRecordedTables } from "./support/bench-page.mjs";
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
 import { Failure, main, step } from "./support/progress.mjs";
@@ -11,48 +11,84 @@ import { setup } from "./support/setup.mjs";
 /** Further programs of a benchmark, which answer the same question. A part's name also works by itself. */
 const BENCH_BY_PART = new Map([
   ["memory", "pegasus"],
-  ["steady", "pegasus"],
   ["limits", "pegasus"],
-  ["kernel", "access"],
-  ["link-history", "monitoring"],
+  ["relay", "pegasus"],
+  ["devices", "tempest"],
+  ["apply", "access"],
   ["team-scale", "team"],
 ]);
+const NAMES = readdirSync(join(root, "bench")).filter((name) => existsSync(join(root, "bench", name, "main.ts")));
 
-/** `npm run bench -- NAME [PART] [FLAGS]`: runs bench/NAME.ts, or a program in bench/NAME. Without a name it lists the benchmarks. */
+/**
+ * `npm run bench -- NAME [PART] [FLAGS]`: runs a program in bench/NAME. Without a name it lists the benchmarks, or with
+ * `--record` renews all their tables.
+ */
 await main(async () => {
   const words = process.argv.slice(2).filter((word) => word !== "--record");
-  const [name, ...flags] = BENCH_BY_PART.get(words[1]) === words[0] ? words.slice(1) : words;
-  const fileByName = benches();
-  const names = [...fileByName.keys()].sort();
-  if (name === undefined) {
-    process.stdout.write(`npm run bench -- NAME [PART] [--json] [--record]\n\n${names.map(lineOf).join("")}`);
+  const isRecorded = process.argv.includes("--record");
+  if (words.length === 0 && isRecorded) return recordAll();
+  if (words.length === 0) {
+    process.stdout.write(`npm run bench -- NAME [PART] [--json] [--record]\n\n${NAMES.map(lineOf).join("")}`);
     return 0;
   }
-  const whole = BENCH_BY_PART.get(name);
-  const file = whole === undefined ? fileByName.get(name) : `bench/${whole}/${name}.ts`;
-  if (file === undefined) throw new Failure(`There is no bench "${name}". There are: ${names.join(", ")}.`);
-  const mark = whole === undefined ? flags : [name, ...flags];
-  const page = process.argv.includes("--record") ? recordedPage(fileByName.get(whole ?? name), mark) : undefined;
-  await setup({ debian: process.getuid?.() === 0 ? (benchPackages[name] ?? []) : [] });
-  // The goals for large teams are ratios to release 0.2.
-  const baseline = name === "team-scale" ? "6a5ae964" : undefined;
-  const args = ["fleet", "release", "team-scale"].includes(name) ? await withBuiltRelease(flags, baseline) : flags;
-  if (name === "scorecard") await buildScorecardReleases();
+  const [name, ...rest] = BENCH_BY_PART.has(words[0]) ? [BENCH_BY_PART.get(words[0]), ...words] : words;
+  if (!NAMES.includes(name)) throw new Failure(`There is no bench "${name}". There are: ${NAMES.join(", ")}.`);
+  return isRecorded ? record(name, rest) : (await run(name, rest)).code;
+});
+
+/** @param words the part, if there is one, and the flags. */
+async function run(name, words) {
+  const isPart = BENCH_BY_PART.get(words[0]) === name;
+  const [program, ...flags] = isPart ? words : [name, ...words];
+  await setup({ debian: process.getuid?.() === 0 ? (benchPackages[program] ?? []) : [] });
+  const args = ["fleet", "release", "team-scale"].includes(program) ? await withBuiltRelease(flags) : flags;
+  if (program === "scorecard") await buildScorecardReleases();
   // Test hosts default to CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
   process.env.ARCTIC_TEST_CONGESTION ??= "kernel";
+  const file = `bench/${name}/${isPart ? program : "main"}.ts`;
   const output = [];
-  const run = () =>
+  const measure = () =>
     runPinnedNode(["--conditions=arctic-source", "--expose-gc", file, ...args], {
       onOutput: (part) => output.push(part),
     });
-  const code = await step(`bench ${name}`, run, (exitCode) => exitCode === 0);
+  const code = await step(`bench ${program}`, measure, (exitCode) => exitCode === 0);
   const text = Buffer.concat(output).toString();
   process.stdout.write(text);
-  if (page === undefined) return code;
-  writeFileSync(page, withRecordedTables(readFileSync(page, "utf8"), mark, text, measuredVersion()));
+  return { code, text };
+}
+
+async function record(name, words) {
+  if (!markedRuns(readPage(name)).includes(words.join(" ")))
+    throw new Failure(
+      `bench/${name}/README.md has no table for these flags. Use the flags in one of its marks "<!-- recorded with … -->".`,
+    );
+  const measured = { version: measuredVersion(), commit: await measuredCommit() };
+  const { code, text } = await run(name, words);
+  writeFileSync(pageOf(name), withRecordedTables(readPage(name), words, text, measured));
   await runPinnedNode(["bench/summary/generate.ts"]);
   return code;
-});
+}
+
+/** Each run is a process of its own, so that a failed run does not end the others. */
+async function recordAll() {
+  await measuredCommit();
+  const failed = [];
+  for (const name of NAMES)
+    for (const flags of markedRuns(readPage(name))) {
+      const command = `${name} ${flags}`.trim();
+      if ((await runPinnedNode(["scripts/bench.mjs", ...command.split(" "), "--record"])) !== 0) failed.push(command);
+    }
+  if (failed.length > 0) throw new Failure(`These runs have failed, or have broken a limit:\n${failed.join("\n")}`);
+  return 0;
+}
+
+function pageOf(name) {
+  return join(root, "bench", name, "README.md");
+}
+
+function readPage(name) {
+  return readFileSync(pageOf(name), "utf8");
+}
 
 /** Each of these releases is the faster one in some of the scorecard's cells. */
 async function buildScorecardReleases() {
@@ -63,19 +99,4 @@ async function buildScorecardReleases() {
 function lineOf(name) {
   const parts = [...BENCH_BY_PART].flatMap(([part, whole]) => (whole === name ? part : []));
   return parts.length === 0 ? `  ${name}\n` : `  ${name} [${parts.join(" | ")}]\n`;
-}
-
-function recordedPage(file, flags) {
-  const page = file.replace(/main\.ts$/, "README.ts").replace(/\.ts$/, ".md");
-  if (countMarkedTables(readFileSync(join(root, page), "utf8"), flags) > 0) return join(root, page);
-  throw new Failure(
-    `${page} has no table for these flags. Use the flags in one of its marks "<!-- recorded with … -->".`,
-  );
-}
-
-function benches() {
-  const found = readdirSync(join(root, "bench")).map((entry) =>
-    entry.endsWith(".ts") ? [entry.slice(0, -3), `bench/${entry}`] : [entry, `bench/${entry}/main.ts`],
-  );
-  return new Map(found.filter(([, file]) => existsSync(join(root, file))));
 }

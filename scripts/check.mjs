@@ -55,7 +55,7 @@ function slowChecks() {
     },
     { message: "exports, commands, flags and routes of each release", find: program("scripts/released/main.mjs") },
     {
-      message: "the headline figures are this version's recorded figures",
+      message: "the benchmarks' figures are this version's",
       find: program("bench/summary/generate.ts", "--check"),
     },
     { message: "unused files, exports, dependencies (knip)", find: tool("knip/bin/knip.js") },

@@ -13,7 +13,7 @@ import { CLIENT, SERVER, startWebServer } from "./servers.ts";
 export type Contender = { readonly name: string } & (
   | { readonly kind: "routers" | "bbr" | "kcptun" }
   /** Without a checkout, this tree runs. */
-  | { readonly kind: "arctic"; readonly checkout?: string; readonly settings?: Readonly<Record<string, string>> }
+  | { readonly kind: "arctic"; readonly checkout?: string }
 );
 
 /** The maximum TCP receive and send buffers: Debian 12's defaults, and the values of a tuned host. */
@@ -85,8 +85,7 @@ export class Testbed {
 
 /** Joins the sites, and returns the address that leads to the web server. */
 async function connect(sites: Sites, { line }: Pick<Path, "line">, contender: Contender): Promise<string> {
-  if (contender.kind === "arctic")
-    await arcticGateways(sites, contender.checkout, () => contender.settings ?? {}).connect();
+  if (contender.kind === "arctic") await arcticGateways(sites, contender.checkout).connect();
   else await plainRouters(sites).connect();
   if (contender.kind !== "kcptun") return addressOf(SERVER);
   const listens = `${LANS.entry}.1:80`;

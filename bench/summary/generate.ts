@@ -1,14 +1,19 @@
 /** Writes the tables of RESULTS.md and the README, and the chart, from the benchmarks' pages. `--check` only compares them. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { measuredVersion } from "../../scripts/support/bench-page.mjs";
+import { dirname, join } from "node:path";
+import { type Measured, measuredVersion } from "../../scripts/support/bench-page.mjs";
 import { figure, markdownTable } from "../support/report.ts";
 import { chartOf } from "./chart.ts";
-import { headlinesFrom, outdatedHeadlines } from "./headlines.ts";
-import { listPages, readTables } from "./pages.ts";
+import { headlinesFrom } from "./headlines.ts";
+import { listPages, outdatedPages, readTables } from "./pages.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const headlines = headlinesFrom(readTables);
+
+/** Names the measured code, as in "0.8 (1a2b3c4d)". */
+function codeOf(all: readonly Measured[]): string {
+  return [...new Set(all.map(({ version, commit }) => `${version} (${commit})`))].sort().join(" and ");
+}
 
 function headlineTable(folder: string): string {
   const rows = headlines.map(({ title, page, unit, figures: [ours, ...baselines] }) => [
@@ -16,7 +21,7 @@ function headlineTable(folder: string): string {
     `${figure(ours?.value ?? Number.NaN)} ${unit}`,
     baselines.map(({ name, value }) => `${name}: ${figure(value)}`).join(", "),
   ]);
-  return markdownTable(["measurement", "Arctic", "baselines"], rows);
+  return markdownTable(["measurement", `Arctic ${codeOf(headlines)}`, "baselines"], rows);
 }
 
 function missesTable(): string {
@@ -25,8 +30,7 @@ function missesTable(): string {
     const rows = tables.flatMap((table) => table.rows);
     const count = (word: string) =>
       rows.filter((cells) => cells.get(word) || [...cells.values()].join().includes(`, ${word}`)).length;
-    const versions = [...new Set(tables.map(({ version }) => version))].sort().join(" and ");
-    return [`[${page.split(/[./]/)[0]}](${page})`, versions, `${count("broken") || ""}`, `${count("missed") || ""}`];
+    return [`[${dirname(page)}](${page})`, codeOf(tables), `${count("broken") || ""}`, `${count("missed") || ""}`];
   });
   return markdownTable(["benchmark", "measured with", "rows that break a limit", "rows that miss a goal"], body);
 }
@@ -50,7 +54,7 @@ update("bench/RESULTS.md", withTables(headlineTable(""), missesTable()));
 update("README.md", withTables(headlineTable("bench/")));
 update("docs/images/wan.svg", () => chartOf(headlines));
 
-for (const complaint of outdatedHeadlines(headlines, measuredVersion())) {
+for (const complaint of outdatedPages(readTables, measuredVersion())) {
   process.stdout.write(`${complaint}\n`);
   process.exitCode = 1;
 }

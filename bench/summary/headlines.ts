@@ -1,5 +1,5 @@
 /** The figures that users feel. Each is read from a table of medians on a benchmark's page. */
-import type { RecordedTable } from "../../scripts/support/bench-page.mjs";
+import type { Measured, RecordedTable } from "../../scripts/support/bench-page.mjs";
 
 interface Source {
   readonly title: string;
@@ -12,9 +12,7 @@ interface Source {
   readonly places: Readonly<Record<string, readonly [column: string, number: number]>>;
 }
 
-export interface Headline extends Omit<Source, "row" | "places"> {
-  /** The version of Arctic that was measured. */
-  readonly version: string;
+export interface Headline extends Omit<Source, "row" | "places">, Measured {
   readonly figures: readonly { readonly name: string; readonly value: number }[];
 }
 
@@ -55,7 +53,7 @@ const SOURCES: readonly Source[] = [
   {
     title: "tunnelled TCP on a LAN, without offloads",
     ...RATE,
-    page: "tempest.md",
+    page: "tempest/README.md",
     row: ["one TCP stream with `--no-proxy`"],
     places: { ...columns(0), "wireguard-go": ["baseline", 0] },
   },
@@ -64,7 +62,9 @@ const SOURCES: readonly Source[] = [
 /** @param tablesOf returns the recorded tables of a page. */
 export function headlinesFrom(tablesOf: (page: string) => readonly RecordedTable[]): Headline[] {
   return SOURCES.map(({ row, places, ...source }) => {
-    const rows = tablesOf(source.page).flatMap(({ version, rows }) => rows.map((cells) => ({ version, cells })));
+    const rows = tablesOf(source.page).flatMap(({ rows, ...measured }) =>
+      rows.map((cells) => ({ ...measured, cells })),
+    );
     const found = rows.find(({ cells }) => row.every((text, at) => [...cells.values()][at] === text));
     const figures = Object.entries(places).map(([name, [column, number]]) => {
       const text = found?.cells.get(column)?.match(/\d+(,\d{3})*(\.\d+)?/g)?.[number];
@@ -72,15 +72,6 @@ export function headlinesFrom(tablesOf: (page: string) => readonly RecordedTable
         throw new Error(`bench/${source.page} has no figure of ${name} for "${row.join(" ")}": record it again`);
       return { name, value: Number(text.replaceAll(",", "")) };
     });
-    return { ...source, version: found?.version ?? "", figures };
+    return { ...source, version: found?.version ?? "", commit: found?.commit ?? "", figures };
   });
-}
-
-/** Returns a complaint about each headline that was measured with another version than `version`. */
-export function outdatedHeadlines(headlines: readonly Headline[], version: string): string[] {
-  return headlines
-    .filter((one) => one.version !== version)
-    .map(
-      (one) => `"${one.title}" was measured with ${one.version}, not with ${version}. Record bench/${one.page} again.`,
-    );
 }

@@ -1,46 +1,52 @@
-/** The benchmarks' pages say what was measured, with which version, and whether a limit holds. */
+/** The benchmarks' pages say what was measured, with which code, and whether a limit holds. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { recordedTables, withRecordedTables } from "../../scripts/support/bench-page.mjs";
 import { limited, row, tableOf, verdictSuffix } from "../support/report.ts";
-import { headlinesFrom, outdatedHeadlines } from "./headlines.ts";
-import { listPages, readTables } from "./pages.ts";
+import { listPages, outdatedPages, readTables } from "./pages.ts";
 
 const tableWith = (ms: number) => `${tableOf([limited("an echo", "ms", ms, 10)])}\n`;
 const PAGE = [
-  `<!-- recorded with 0.5 -->\n\n${tableWith(1)}`,
-  `<!-- recorded with 0.6: --against CHECKOUT -->\n\n${tableWith(2)}`,
+  `<!-- recorded with 0.5 at e47963f5 -->\n\n${tableWith(1)}`,
+  `<!-- recorded with 0.6 at cd0da2aa: --rounds 3 -->\n\n${tableWith(2)}`,
 ].join("\n");
-const figuresIn = (page: string) => recordedTables(page).map(({ version, rows }) => [version, rows[0]?.get("Arctic")]);
+const MEASURED = { version: "0.10", commit: "0123abcd" };
+const figuresIn = (page: string) =>
+  recordedTables(page).map(({ version, commit, rows }) => [version, commit, rows[0]?.get("Arctic")]);
 
-test("a run replaces the figures and the version of the tables with its flags, and of no other table", () => {
-  expect(figuresIn(withRecordedTables(PAGE, [], tableWith(3), "0.10"))).toEqual([
-    ["0.10", "3 ms"],
-    ["0.6", "2 ms"],
+test("a run replaces the figures, version and commit of the tables with its flags, and of no other table", () => {
+  expect(figuresIn(withRecordedTables(PAGE, [], tableWith(3), MEASURED))).toEqual([
+    ["0.10", "0123abcd", "3 ms"],
+    ["0.6", "cd0da2aa", "2 ms"],
   ]);
-  const page = withRecordedTables(PAGE, ["--against", "../old"], tableWith(4), "1.0");
+  const page = withRecordedTables(PAGE, ["--rounds", "3"], tableWith(4), MEASURED);
   expect(figuresIn(page)).toEqual([
-    ["0.5", "1 ms"],
-    ["1.0", "4 ms"],
+    ["0.5", "e47963f5", "1 ms"],
+    ["0.10", "0123abcd", "4 ms"],
   ]);
-  expect(page).toContain("<!-- recorded with 1.0: --against CHECKOUT -->");
+  expect(page).toContain("<!-- recorded with 0.10 at 0123abcd: --rounds 3 -->");
 });
 
 test("a run that printed no table is not recorded", () => {
-  expect(() => withRecordedTables(PAGE, [], "the testbed failed\n", "0.7")).toThrow("printed no table");
+  expect(() => withRecordedTables(PAGE, [], "the testbed failed\n", MEASURED)).toThrow("printed no table");
 });
 
-test.each(listPages())("every recorded table of %s names its version", (page) => {
+test.each(listPages())("every recorded table of %s names its version and commit", (page) => {
   const text = readFileSync(`${import.meta.dirname}/../${page}`, "utf8");
   expect(readTables(page)).toHaveLength(text.match(/<!-- recorded/g)?.length ?? 1);
 });
 
-test("a headline from an earlier version is named with its page", () => {
-  const headlines = headlinesFrom((page) =>
-    readTables(page).map((table) => ({ ...table, version: page === "tempest.md" ? "2.0" : "2.1" })),
-  );
-  expect(outdatedHeadlines(headlines, "2.1")).toEqual([
-    expect.stringContaining("was measured with 2.0, not with 2.1. Record bench/tempest.md again."),
+test.each(listPages())("%s has a limit", (page) => {
+  const cells = readTables(page).flatMap(({ rows }) => rows.flatMap((cells) => [...cells.entries()].flat()));
+  // The scorecard's limit applies to a whole column.
+  expect(cells.filter((cell) => /\blimit [<>\d]|^÷ routers$/.test(cell))).not.toEqual([]);
+});
+
+test("a page with figures of an earlier version is named", () => {
+  const tablesOf = (page: string) =>
+    readTables(page).map((table) => ({ ...table, version: page === "tempest/README.md" ? "2.0" : "2.1" }));
+  expect(outdatedPages(tablesOf, "2.1")).toEqual([
+    "bench/tempest/README.md was measured with 2.0, not with 2.1. Record it again.",
   ]);
 });
 

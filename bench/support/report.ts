@@ -85,13 +85,6 @@ export function verdictSuffix({ ok, limit }: Row): string {
   return ok ? "" : ", missed";
 }
 
-/** Counts the targets that are met, and lists the missed targets. */
-export function summaryOf(targets: readonly Row[]): string[] {
-  const missed = targets.filter(({ ok }) => !ok);
-  const count = `Arctic meets ${targets.length - missed.length} of ${targets.length} targets.`;
-  return missed.length === 0 ? [count] : [count, tableOf(missed)];
-}
-
 export function markdownTable(head: readonly string[], body: readonly (readonly string[])[]): string {
   const widths = head.map((title, at) => Math.max(3, title.length, ...body.map((cells) => cells[at]?.length ?? 0)));
   return [head, widths.map((width) => "-".repeat(width)), ...body]
@@ -103,14 +96,6 @@ export function markdownTable(head: readonly string[], body: readonly (readonly 
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   return sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
-}
-
-/** The median result of each job. The rounds are interleaved, so all jobs run under the same conditions. */
-export function mediansOf(rounds: number, ...jobs: readonly (() => number)[]): number[] {
-  const results = jobs.map((): number[] => []);
-  for (let round = 0; round < rounds; round += 1)
-    for (const [index, job] of jobs.entries()) results[index]?.push(job());
-  return results.map(median);
 }
 
 /** Formats a value as a whole number from 100 up, and with three significant digits below 100. */

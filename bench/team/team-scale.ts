@@ -7,7 +7,7 @@ import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import * as z from "zod";
 import { figure, median, type Row, report, row } from "../support/report.ts";
-import { fill, joinInChromium } from "../support/team-join.ts";
+import { fill, joinInChromium } from "./join.ts";
 
 /**
  * Compares a large team's start-up and sync with those of the last release (`--from COMMIT`), and shows how they grow.
@@ -16,9 +16,9 @@ import { fill, joinInChromium } from "../support/team-join.ts";
 
 const { values } = parseFlags({
   options: {
-    records: { type: "string", multiple: true, default: ["10000", "100000"] },
+    records: { type: "string", multiple: true, default: ["5000", "20000"] },
     rounds: { type: "string", default: "3" },
-    "chromium-records": { type: "string", default: "20000" },
+    "chromium-records": { type: "string", default: "10000" },
     "chromium-only": { type: "boolean" },
     json: { type: "boolean" },
     /** Makes one measurement of this checkout, in a process of its own. */

@@ -91,7 +91,7 @@ export const benchPackages = {
   agent: ["golang-go", "golang-github-hashicorp-memberlist-dev"],
   fleet: ["serf"],
   pegasus: [...trafficPackages, "haproxy", "iperf3", "nebula", "openssl"],
-  dashboard: ["chromium"],
+  team: ["chromium"],
   "team-scale": ["chromium"],
   scorecard: [
     ...trafficPackages,
@@ -106,23 +106,17 @@ export const benchPackages = {
     "iperf3",
     "kcptun",
   ],
-  mobile: [...trafficPackages, "curl", "nginx-light"],
   relay: trafficPackages,
   uplinks: [...trafficPackages, "mptcpize"],
   tempest: [...trafficPackages, "iperf3", "mmdebstrap"],
-  lab: ["iproute2", "mmdebstrap", "systemd-container", ...emulatorPackages],
   release: [...trafficPackages, "iperf3"],
-  kernel: trafficPackages,
   access: trafficPackages,
   devices: trafficPackages,
-  "sign-in": trafficPackages,
   hub: trafficPackages,
   names: [...trafficPackages, "python3"],
   memory: trafficPackages,
   monitoring: [...trafficPackages, "iperf3", "conntrack"],
-  continuity: trafficPackages,
   limits: trafficPackages,
-  steady: [...trafficPackages, "iperf3"],
 };
 
 /**

@@ -7,12 +7,12 @@ import { runOrFail } from "./run.mjs";
 export const LAST_RELEASE = "f4f74415";
 
 /**
- * Takes `--from COMMIT` out of the arguments, and builds that commit, or `fallback`, below build/releases once.
+ * Takes `--from COMMIT` out of the arguments, and builds that commit, or the last release, below build/releases once.
  * `--from FOLDER` names a checkout that is built already.
  */
-export async function withBuiltRelease(args, fallback = LAST_RELEASE) {
+export async function withBuiltRelease(args) {
   const at = args.indexOf("--from");
-  const wanted = at < 0 ? fallback : (args[at + 1] ?? "");
+  const wanted = at < 0 ? LAST_RELEASE : (args[at + 1] ?? "");
   const isBuilt = wanted !== "" && existsSync(join(wanted, "packages/agent/dist/main.js"));
   process.env.ARCTIC_RELEASE_CHECKOUT = isBuilt ? resolve(wanted) : await builtCommit(wanted);
   return at < 0 ? args : args.toSpliced(at, 2);

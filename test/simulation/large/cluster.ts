@@ -35,8 +35,6 @@ export interface Host {
   /** The stored book, by peer id. */
   readonly book: Map<string, PeerBookEntry>;
   wakePlannedAt: number;
-  /** Bytes that this host sent, with headers. */
-  sentBytes: number;
 }
 
 interface End {
@@ -44,32 +42,27 @@ interface End {
   readonly link: string;
   readonly isDialler: boolean;
   arrivedAt: number;
-  lastSentAt: number;
 }
 
-/** Headers of TCP with timestamps over IPv4, and the size of a pure acknowledgement. */
+/** Headers of TCP with timestamps over IPv4. */
 const SEGMENT_BYTES = 52;
 /** Overhead of a TLS 1.3 record: header, tag and content type. */
 const TLS_BYTES = 22;
-/** Delay of a pure acknowledgement on Linux. */
-const DELAYED_ACK_MS = 40;
 
 /**
  * Runs many core nodes in one process. They are members of one cluster, and each holds the whole registry. Time is
- * virtual, and each frame takes 10 to 50 ms. `loss` is the share of frames that are lost.
+ * virtual, and each frame takes 10 to 50 ms.
  */
 export class SimulatedCluster {
   readonly schedule = new Schedule(START_AT);
   readonly hosts: Host[] = [];
   readonly random: Random;
-  loss = 0;
   /** Capacity of the link that all hosts share, in bytes per millisecond, and the time until which it is busy. */
   readonly wire = { bytesPerMs: Number.POSITIVE_INFINITY, busyUntil: 0 };
   /** Receives every frame that is sent. */
   onSend: (from: Host, text: string) => void = () => undefined;
-  /** Receives every effect, so that a benchmark sees when a host learned something. */
+  /** Receives every effect, so that a test sees when a host learned something. */
   onStep: (host: Host, effects: readonly Effect[]) => void = () => undefined;
-  #isCounting = false;
   readonly #hostByAddress = new Map<string, Host>();
   readonly #endByLink = new Map<string, readonly [own: End, other: End]>();
   readonly #options: Pick<NodeOptions, "roots" | "license" | "cluster" | "heartbeatEveryMs">;
@@ -102,7 +95,6 @@ export class SimulatedCluster {
         isBehindNat: false,
         book: new Map(),
         wakePlannedAt: Number.POSITIVE_INFINITY,
-        sentBytes: 0,
       };
       this.hosts.push(host);
       this.#hostByAddress.set(host.address, host);
@@ -119,12 +111,6 @@ export class SimulatedCluster {
   runFor(ms: number): void {
     const until = this.now + ms;
     while (this.schedule.step(until));
-  }
-
-  /** Resets the byte counters. */
-  count(): void {
-    this.#isCounting = true;
-    for (const host of this.hosts) host.sentBytes = 0;
   }
 
   /** Simulates a power cut: the host closes no connections and stops answering. */
@@ -197,8 +183,8 @@ export class SimulatedCluster {
       this.#links += 1;
       const binding = new Uint8Array(32);
       new DataView(binding.buffer).setUint32(0, this.#links);
-      const out = { host: from, link: `${this.#links}o`, isDialler: true, arrivedAt: 0, lastSentAt: 0 };
-      const inn = { host: to, link: `${this.#links}i`, isDialler: false, arrivedAt: 0, lastSentAt: 0 };
+      const out = { host: from, link: `${this.#links}o`, isDialler: true, arrivedAt: 0 };
+      const inn = { host: to, link: `${this.#links}i`, isDialler: false, arrivedAt: 0 };
       this.#endByLink.set(out.link, [out, inn]);
       this.#endByLink.set(inn.link, [inn, out]);
       this.feed(to, { type: "opened", link: inn.link, direction: "in", binding, remoteHost: "10.0.0.1" });
@@ -210,24 +196,13 @@ export class SimulatedCluster {
     const ends = this.#endByLink.get(link);
     if (ends === undefined) return;
     const [own, other] = ends;
-    own.lastSentAt = this.now;
     this.onSend(own.host, text);
     const bytes = text.length + webSocketBytes(text.length, own.isDialler) + TLS_BYTES + SEGMENT_BYTES;
-    if (this.#isCounting) own.host.sentBytes += bytes;
     this.wire.busyUntil = Math.max(this.now, this.wire.busyUntil) + bytes / this.wire.bytesPerMs;
-    if (this.loss > 0 && this.random.next() < this.loss) return;
     other.arrivedAt = Math.max(this.wire.busyUntil + this.#delayMs(), other.arrivedAt);
     this.schedule.at(other.arrivedAt, () => {
       if (!this.#endByLink.has(other.link)) return;
       this.feed(other.host, { type: "received", link: other.link, text });
-      if (this.#isCounting) this.#acknowledge(other);
-    });
-  }
-
-  #acknowledge(end: End): void {
-    const at = this.now;
-    this.schedule.at(at + DELAYED_ACK_MS, () => {
-      if (end.lastSentAt < at) end.host.sentBytes += SEGMENT_BYTES;
     });
   }
 

@@ -42,7 +42,7 @@ describeUnlessMissing(await missingForWorld(), "sites behind NAT", () => {
       })
       .toEqual([from.kind, to.kind, relayId, overLinks]);
     // The same socket gets answers on the final path. Their number lets the bound below tolerate a pause of 4 s while the
-    // path changes. `npm run bench -- continuity` measures the loss.
+    // path changes.
     const printed = client.output().length;
     await expect.poll(() => client.output().slice(printed)).toMatch(/(answer\n){200}/);
     client.process.kill("SIGTERM");

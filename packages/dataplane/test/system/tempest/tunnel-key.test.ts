@@ -7,7 +7,7 @@ import { routed, SERVICE_ROUTED } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Child, missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-/** Real WireGuard between two data planes. `npm run bench -- continuity` measures the pause that a rotation causes. */
+/** Real WireGuard between two data planes. */
 const WAIT = { timeout: 30_000, interval: 200 };
 const OVERLAP_S = 2;
 const SERVER = "10.71.3.2";

@@ -17,7 +17,7 @@ describeUnlessMissing(await missingForWorld(), "UDP GRO behind the tunnel", () =
 
   test("delivers datagrams complete, in order and once", () => {
     expect(received).toMatchObject({ broken: 0, disordered: 0 });
-    // A busy host may lose many datagrams of a burst. `npm run bench -- continuity` measures how many.
+    // A busy host may lose many datagrams of a burst.
     expect(received.whole).toBeGreaterThan(COUNT * 0.1);
   });
 

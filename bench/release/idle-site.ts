@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { arcticGateways } from "@arctic/testkit/sites/gateways.ts";
 import { addressOf, makeSites, wireUp } from "@arctic/testkit/sites/sites.ts";
-import { namespaceNamed, pidsOf, processorSeconds } from "./load.ts";
-import type { Open } from "./testbeds.ts";
+import { namespaceNamed, pidsOf, processorSeconds } from "../dataplane/load.ts";
+import type { Open } from "../dataplane/testbeds.ts";
 
 /** The cost of a gateway with one peer, while nobody works. */
 
@@ -13,14 +13,23 @@ export interface IdleSiteCost {
   readonly cpuPercent: number;
 }
 
+export const PING_EVERY_S = 30;
 const SETTLE_S = 60;
 const MONTH_S = 30 * 24 * 3600;
 
-/** @param checkout a built checkout to run instead of this checkout. */
-export async function measureIdleSite(open: Open, seconds: number, checkout?: string): Promise<IdleSiteCost> {
+export interface IdleSite {
+  /** A built checkout to run instead of this checkout. */
+  readonly checkout?: string;
+  readonly isMetered?: boolean;
+  /** Whether a host of the other site pings this site now and then. */
+  readonly isPinged?: boolean;
+}
+
+export async function measureIdleSite(open: Open, seconds: number, site: IdleSite): Promise<IdleSiteCost> {
   const sites = await open(makeSites(1));
   await wireUp(sites, 1);
-  await arcticGateways(sites, checkout).connect();
+  const settingsOf = (gateway: string) => (site.isMetered && gateway === "entry" ? { ARCTIC_METERED: "on" } : {});
+  await arcticGateways(sites, site.checkout, settingsOf).connect();
   const ping = () =>
     sites.inside(
       "client0",
@@ -31,6 +40,7 @@ export async function measureIdleSite(open: Open, seconds: number, checkout?: st
       `until ping -nqc 1 -W 1 ${addressOf("server0")}; do sleep 0.2; done`,
     );
   await ping();
+  if (site.isPinged) sites.start("server0", "ping", "-nq", "-i", String(PING_EVERY_S), addressOf("client0"));
   await sleep(SETTLE_S * 1000);
   const pids = pidsOf(namespaceNamed(sites.name("entry")), /./);
   const count = async () => {

@@ -2,9 +2,9 @@
 import { readdirSync } from "node:fs";
 import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "./load.ts";
-import { SERVER } from "./tcp-contenders.ts";
-import { ECHO_PORT, NODE, namespacesOf, program, type Testbed } from "./testbeds.ts";
+import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "../dataplane/load.ts";
+import { SERVER } from "../dataplane/tcp-contenders.ts";
+import { ECHO_PORT, NODE, namespacesOf, program, type Testbed } from "../dataplane/testbeds.ts";
 
 export interface IdleCost {
   /** Derived from the growth of one worker's resident memory. */

@@ -6,7 +6,7 @@ import { namespaceNamed } from "../dataplane/load.ts";
 import { interleave, medianRow } from "../dataplane/rounds.ts";
 import { download, mbitOf, serveDownloads } from "../dataplane/traffic.ts";
 import { limited, median, type Row, shown } from "../support/report.ts";
-import { addDevice, connect, FAR_SERVER, NEAR_SERVER, SETUP, type Testbed } from "./testbed.ts";
+import { addDevice, connect, FAR_SERVER, NEAR_SERVER, SETUP, type Testbed } from "./device-testbed.ts";
 
 interface Size {
   readonly rounds: number;

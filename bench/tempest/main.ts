@@ -2,14 +2,14 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
-import { ensureUnpacked } from "../test/lab/image.ts";
-import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "./dataplane/load.ts";
-import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
-import { requestContender } from "./dataplane/tcp-contenders.ts";
-import { namespacesOf, SERVICE, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
-import { rawTunnelTestbed, tempestTestbed } from "./dataplane/tunnel-testbeds.ts";
-import type { Target } from "./support/report.ts";
-import { limited, type Row, report, row } from "./support/report.ts";
+import { ensureUnpacked } from "../../test/lab/image.ts";
+import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "../dataplane/load.ts";
+import { type Contender, interleave, medianRow } from "../dataplane/rounds.ts";
+import { requestContender } from "../dataplane/tcp-contenders.ts";
+import { namespacesOf, SERVICE, type Testbed, withTestbeds } from "../dataplane/testbeds.ts";
+import { rawTunnelTestbed, tempestTestbed } from "../dataplane/tunnel-testbeds.ts";
+import type { Target } from "../support/report.ts";
+import { limited, type Row, report, row } from "../support/report.ts";
 
 /**
  * Compares Tempest with a bare wireguard-go between the same hosts: TCP with `--no-proxy`, small datagrams, echoes, the

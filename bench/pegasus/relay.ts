@@ -2,9 +2,9 @@ import { fileURLToPath } from "node:url";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { lanOf, makeNatWorld, type NatWorld, type Site, uplinkOf } from "@arctic/testkit/dataplanes/nat-world.ts";
-import { BUILT } from "./dataplane/testbeds.ts";
-import { download, mbitOf, serveDownloads } from "./dataplane/traffic.ts";
-import { type Row, report, row } from "./support/report.ts";
+import { BUILT } from "../dataplane/testbeds.ts";
+import { download, mbitOf, serveDownloads } from "../dataplane/traffic.ts";
+import { type Row, report, row } from "../support/report.ts";
 
 /**
  * Compares TCP through a relay between two sites behind NAT with the throughput of each hop alone. A process emulates
@@ -22,7 +22,7 @@ const { values } = parseFlags({
   },
 });
 
-const DISTANCE = fileURLToPath(new URL("../examples/quickstart/programs/distance.ts", import.meta.url));
+const DISTANCE = fileURLToPath(new URL("../../examples/quickstart/programs/distance.ts", import.meta.url));
 
 async function main(): Promise<void> {
   const sites = await makeNatWorld(["restricted", "open"], ["restricted", "open"], BUILT);

@@ -11,7 +11,7 @@ import { type Collection, openTeam } from "@arctic/team";
 import { build } from "esbuild";
 import { chromium } from "playwright-core";
 import * as z from "zod";
-import { figure, median, type Row, row } from "./report.ts";
+import { figure, median, type Row, row } from "../support/report.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const WRITTEN_AT_ONCE = 500;

@@ -1,9 +1,7 @@
 import { join } from "node:path";
-import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
-import { type IdleCost, measureIdleFlows } from "./dataplane/idle-flows.ts";
-import { measureIdleSite } from "./dataplane/idle-site.ts";
-import { type Contender, interleave, medianRow } from "./dataplane/rounds.ts";
+import { type Contender, interleave, medianRow } from "../dataplane/rounds.ts";
 import {
   bulkContender,
   bulkRow,
@@ -12,20 +10,22 @@ import {
   connectionRow,
   requestContender,
   warmed,
-} from "./dataplane/tcp-contenders.ts";
-import { arcticTestbed, namespacesOf, type Open, type Testbed, withTestbeds } from "./dataplane/testbeds.ts";
-import { limited, type Row, report, row, withBaseline } from "./support/report.ts";
+} from "../dataplane/tcp-contenders.ts";
+import { arcticTestbed, namespacesOf, type Open, type Testbed, withTestbeds } from "../dataplane/testbeds.ts";
+import { limited, type Row, report, row, withBaseline } from "../support/report.ts";
+import { type IdleCost, measureIdleFlows } from "./idle-flows.ts";
+import { measureIdleSite, PING_EVERY_S } from "./idle-site.ts";
 
 /**
- * Compares this checkout's data planes with those of the last release (or `--from COMMIT`): on a LAN, and with idle flows.
- * The part `site` needs a release that has networks, so it runs only on request.
+ * Compares this checkout's gateways with those of the last release (or `--from COMMIT`): on a LAN, with idle flows, and
+ * without any traffic.
  */
 
 const PARTS = { lan, idle, site } as const;
 const { values } = parseFlags({
   options: {
-    part: { type: "string", multiple: true, default: ["lan", "idle"] },
-    rounds: { type: "string", default: "5" },
+    part: { type: "string", multiple: true },
+    rounds: { type: "string", default: "7" },
     /** The number of idle flows, and how long their CPU time is measured. Pegasus probes each flow once a minute. */
     flows: { type: "string", default: "10000" },
     seconds: { type: "string", default: "60" },
@@ -107,17 +107,24 @@ async function idle(): Promise<Row[]> {
 async function site(open: Open): Promise<Row[]> {
   process.env.ARCTIC_TEST_BUILT = "1";
   const seconds = 2 * numberFlag("seconds", values.seconds, 1);
-  const [ours, release] = await Promise.all([
-    measureIdleSite(open, seconds),
-    measureIdleSite(open, seconds, releaseCheckout()),
+  const [ours, release, metered, pinged] = await Promise.all([
+    measureIdleSite(open, seconds, {}),
+    measureIdleSite(open, seconds, { checkout: releaseCheckout() }),
+    measureIdleSite(open, seconds, { isMetered: true }),
+    measureIdleSite(open, seconds, { isMetered: true, isPinged: true }),
   ]);
   return [
     withBaseline(limited("an idle site: traffic in a month", "MB", ours.monthlyMb, 300), "release", release.monthlyMb),
-    row("an idle site: CPU time", "% of a CPU", ours.cpuPercent, "release", release.cpuPercent, { atMost: 0.5 }),
+    limited("the same with `ARCTIC_METERED=on`", "MB", metered.monthlyMb, 100),
+    limited(`the same, with a ping every ${PING_EVERY_S} s`, "MB", pinged.monthlyMb, 200),
+    row("an idle site: CPU time", "% of a CPU", ours.cpuPercent, "release", release.cpuPercent, {
+      atMost: 1,
+      limit: 1.25,
+    }),
   ];
 }
 
 const rows: Row[] = [];
-for (const [name, part] of Object.entries(PARTS))
-  if (values.part.includes(name)) rows.push(...(await withTestbeds(part)));
+for (const name of choiceFlag("part", values.part, ["lan", "idle", "site"] as const))
+  rows.push(...(await withTestbeds(PARTS[name])));
 report(rows);

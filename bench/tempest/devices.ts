@@ -3,8 +3,8 @@ import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.t
 import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { placesOf } from "../../test/system/networks/sites.ts";
 import { type Row, report } from "../support/report.ts";
-import { joinRows, rateRows } from "./measures.ts";
-import { SETUP, startTestbed } from "./testbed.ts";
+import { joinRows, rateRows } from "./device-measures.ts";
+import { SETUP, startTestbed } from "./device-testbed.ts";
 
 /**
  * Measures a gateway with many devices: how soon a new device works, whether adding it disturbs another device, and a
