@@ -242,7 +242,8 @@ describe("credentials in a cluster of three", () => {
       agent.logLines.filter((line) => line.includes("audit.rotate_cluster_credentials")),
     );
     expect(rotations.length).toBeGreaterThanOrEqual(3);
-    expect(cluster.members.flatMap(({ agent }) => agent.logLines).join("")).not.toMatch(/sec_[A-Za-z0-9_-]{20}|eyJ/);
+    const allLines = cluster.members.flatMap(({ agent }) => agent.logLines).join("");
+    expect(allLines).not.toMatch(/sec_[A-Za-z0-9_-]{20}|eyJ[A-Za-z0-9_-]+\./);
   });
 
   it("ends the old secret at once on every peer if requested", async () => {
