@@ -3,10 +3,11 @@
  * this peer hears from other members. A peer that hears from none is probably cut off itself, and knows nothing.
  */
 
-import { isDown, STATE_REPORT, type StateReport, twinsOf } from "@arctic/controlplane/agent";
-import { isTombstone, type Millis, type PeerId, type PeerView } from "@arctic/core";
+import { twinsOf } from "@arctic/controlplane/agent";
+import type { Millis, PeerId, PeerView } from "@arctic/core";
 import type { LocalPeer } from "./local-peer.ts";
 import { hasMeteredPath } from "./quiet-paths.ts";
+import { isDown, noteOwnerDown, stateReportOfPeer } from "./state-report.ts";
 
 export interface Presence {
   /** True if at least two gateways of other sites exist, and neither an agent nor a data plane of them answers. */
@@ -28,16 +29,12 @@ export interface Evidence {
 
 /** After an outage of this site, the other sites get this long to reconnect before they count as down. */
 const RECONNECT_MS = { ordinary: 15_000, metered: 90_000 } as const;
-const NEXT_REPORT_MS = 15_000;
 
 /** After a restart, a peer counts as down from this long after it was last seen. */
 const LONGEST_SILENCE_MS = 3_600_000;
 
 /** Since when each peer has been reported as down. */
 const downSinceByAgent = new WeakMap<LocalPeer, ReadonlyMap<PeerId, Millis>>();
-
-/** When this peer last found a report's owner down. A newer report is another object. */
-const ownerDownAtMsByReport = new WeakMap<StateReport, number>();
 
 export function presenceOf(peer: LocalPeer): Presence {
   const twins = twinsOf(peer);
@@ -57,12 +54,6 @@ export function presenceOf(peer: LocalPeer): Presence {
   });
 }
 
-/** Returns a peer's latest state report. */
-export function stateReportOfPeer({ node }: LocalPeer, id: PeerId): StateReport | undefined {
-  const record = node.registry.get(STATE_REPORT, id, id);
-  return record === undefined || isTombstone(record) ? undefined : (record.body as unknown as StateReport);
-}
-
 /** Marks the reports of the peers that are down. Call it about once a second. */
 export function noteAbsences(peer: LocalPeer): void {
   const down = peer.otherMembers().filter(isDown);
@@ -70,21 +61,7 @@ export function noteAbsences(peer: LocalPeer): void {
   const unknown = down.length === 0 ? undefined : presenceOf(peer).unknown;
   const reported = down.filter(({ peerId }) => !unknown?.has(peerId));
   downSinceByAgent.set(peer, new Map(reported.map(({ peerId }) => [peerId, before?.get(peerId) ?? peer.clock.now()])));
-  for (const view of down) {
-    const report = stateReportOfPeer(peer, view.peerId);
-    if (report !== undefined) ownerDownAtMsByReport.set(report, peer.clock.elapsedMs());
-  }
-}
-
-/**
- * Returns the faults in a peer's report. A peer that has just returned has measured its paths anew, so their faults
- * count only once its next report has had time to arrive.
- */
-export function reportedFaults(peer: LocalPeer, view: PeerView): StateReport["faults"] {
-  const report = stateReportOfPeer(peer, view.peerId);
-  const downAtMs = report && ownerDownAtMsByReport.get(report);
-  const isStale = downAtMs !== undefined && !isDown(view) && peer.clock.elapsedMs() - downAtMs < NEXT_REPORT_MS;
-  return isStale ? report?.faults?.filter(({ facts }) => facts.peer_id === undefined) : report?.faults;
+  for (const { peerId } of down) noteOwnerDown(peer, peerId);
 }
 
 /** Pure. */

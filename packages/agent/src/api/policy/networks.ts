@@ -15,7 +15,8 @@ import {
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { endOfRule } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { presenceOf, stateReportOfPeer } from "../../peer/presence.ts";
+import { presenceOf } from "../../peer/presence.ts";
+import { stateReportOfPeer } from "../../peer/state-report.ts";
 import { enactChange } from "../changes/single.ts";
 import { pageOf } from "../http/page.ts";
 import { type ApiContext, type Handlers, reply } from "../resources/context.ts";

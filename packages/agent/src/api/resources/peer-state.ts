@@ -4,7 +4,7 @@ import type { PeerId, PeerView } from "@arctic/core";
 import { type Capabilities, capabilitiesOf } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { stateReportOfPeer } from "../../peer/presence.ts";
+import { stateReportOfPeer } from "../../peer/state-report.ts";
 import { dataplaneFaults } from "../problems/own-faults.ts";
 
 /** The state of another peer: `left` or `revoked`, or else whether this peer reaches it. */

@@ -27,7 +27,8 @@ import { nameAddedPeer, oldDeletedPeerFields } from "../../compat/api/deprecated
 import { ownProblems } from "../../compat/peers/old-peers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { FoundPeer } from "../../peer/pending.ts";
-import { type Presence, presenceOf, reportedFaults, stateReportOfPeer } from "../../peer/presence.ts";
+import { type Presence, presenceOf } from "../../peer/presence.ts";
+import { reportedFaults, stateReportOfPeer } from "../../peer/state-report.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";

@@ -7,15 +7,15 @@ import {
   Refusal,
   type ServiceEnd,
   type ServiceRecord,
-  STATE_REPORT,
   type StateReport,
   stateIn,
   stateOfEnds,
 } from "@arctic/controlplane/agent";
-import { canonicalJson, isTombstone, type LiveRecord, type PeerId, type ServiceId } from "@arctic/core";
+import { canonicalJson, type LiveRecord, type PeerId, type ServiceId } from "@arctic/core";
 import { faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { presenceOf } from "../../peer/presence.ts";
+import { stateReportOfPeer } from "../../peer/state-report.ts";
 
 /**
  * Finds a service by id. If several owners use the id, this peer's own service wins, or else the smaller owner id, as
@@ -73,13 +73,12 @@ type Host = Pick<ServiceEnd, "name" | "isDown"> & { readonly report: StateReport
 
 function readHost(peer: LocalPeer, id: PeerId): Host {
   const view = peer.node.peers.get(id);
-  const record = peer.node.registry.get(STATE_REPORT, id, id);
   // Under a read-only license, peers cannot update their reports.
-  const isCurrent = record !== undefined && !isTombstone(record) && peer.licenseState !== "read_only";
+  const isCurrent = peer.licenseState !== "read_only";
   return {
     name: peer.nameOf(id) || id,
     isDown: view !== undefined && isDown(view),
-    report: isCurrent ? (record.body as unknown as StateReport) : undefined,
+    report: isCurrent ? stateReportOfPeer(peer, id) : undefined,
   };
 }
 
