@@ -42,7 +42,8 @@ nsenter --net=/run/netns/lan ip address add "$lan.10/24" dev eth0
 nsenter --net=/run/netns/lan ip link set eth0 up
 nsenter --net=/run/netns/lan ip route add default via "$lan.1"
 `,
-  "etc/lab-machine": `socat TCP-LISTEN:7000,fork,reuseaddr EXEC:cat &
+  // By default, socat ends half a second after the client's last byte, even if "cat" has not yet echoed everything.
+  "etc/lab-machine": `socat -t 60 TCP-LISTEN:7000,fork,reuseaddr EXEC:cat &
 if [ -e ${LEAK_PROBE_FILE} ]; then
   # A process for each pause would use up an emulated host's processor, so "read" waits on a pipe that stays silent.
   sleep infinity | bash -c 'while ! read -t 0.01; do echo secret; done' | socat -u - "UDP-SENDTO:$(cat ${LEAK_PROBE_FILE}):${LEAK_PROBE_PORT}" &
