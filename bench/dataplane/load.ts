@@ -1,4 +1,5 @@
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { cpus } from "node:os";
 
 /** Measures the CPU time of the benchmark's processes, and of all other processes. */
 
@@ -97,4 +98,12 @@ function secondsOf(pid: string, withChildren = false): number | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** Returns a function that tells how many CPUs of the machine were busy since this call, on average. */
+export function watchLoad(): () => number {
+  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0);
+  const startedAt = performance.now();
+  const before = idleMs();
+  return () => Math.max(0, cpus().length - (idleMs() - before) / (performance.now() - startedAt));
 }

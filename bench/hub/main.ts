@@ -1,7 +1,8 @@
+import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
-import { processorSeconds, residentMb } from "../dataplane/load.ts";
+import { processorSeconds, residentMb, watchLoad } from "../dataplane/load.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
 import { limited, median, type Row, report, row, shown } from "../support/report.ts";
 import type { Outcome, Protocol } from "./branches.ts";
@@ -97,8 +98,23 @@ async function withLoad<T>(star: Star, work: () => Promise<T>): Promise<[T, Load
   return [result, { cpuPercent, overflows }];
 }
 
+/**
+ * Waits until the machine has spare CPU time, for five minutes at most. The branches' agents have the lowest priority, so
+ * they are still applying the records of the joins when their traffic already passes. Until then, they cannot answer.
+ */
+async function untilCpuIsSpare(): Promise<void> {
+  for (let waitedS = 0; waitedS < 300; waitedS += 10) {
+    const busyCpus = watchLoad();
+    await sleep(10_000);
+    const share = busyCpus() / cpus().length;
+    say(`the machine is ${Math.round(100 * share)} % busy`);
+    if (share < 0.7) return;
+  }
+}
+
 /** Also asks the hub once a minute which sites are down. The shop is asked last, because that costs it traffic. */
 async function idleRows(star: Star): Promise<Row[]> {
+  await untilCpuIsSpare();
   await sleep(SETTLE_S * 1000);
   const down = new Set<string>();
   const askForOutages = async (host: "hub" | "shop"): Promise<void> => {

@@ -1,8 +1,7 @@
 /** Measures what idle TCP connections cost the two gateways of a testbed. */
 import { readdirSync } from "node:fs";
-import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "../dataplane/load.ts";
+import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween, watchLoad } from "../dataplane/load.ts";
 import { SERVER } from "../dataplane/tcp-contenders.ts";
 import { ECHO_PORT, NODE, namespacesOf, program, type Testbed } from "../dataplane/testbeds.ts";
 
@@ -29,15 +28,14 @@ export async function measureIdleFlows(testbed: Testbed, flows: number, seconds:
   const namespaces = new Set(namespacesOf(testbed));
   const processes = (["a", "b"] as const).flatMap((host) => pidsOf(namespaceNamed(world.name(host)), /./));
   const before = loadNow(namespaces);
-  const idleBeforeMs = machineIdleMs();
+  const busyCpus = watchLoad();
   await sleep(seconds * 1000);
-  const idleMs = machineIdleMs() - idleBeforeMs;
   const after = loadNow(namespaces);
   const elapsedMs = after.atMs - before.atMs;
   const cost = {
     flowsPerMb: flows / ((residentMb(workers) - emptyMb) / workers.length),
     cpuPercent: (100 * secondsBetween(before, after, processes)) / (elapsedMs / 1000),
-    machineCpuPercent: 100 * (cpus().length - idleMs / elapsedMs),
+    machineCpuPercent: 100 * busyCpus(),
   };
 
   const descriptors = Math.min(...workers.map((pid) => readdirSync(`/proc/${pid}/fd`).length));
@@ -47,5 +45,3 @@ export async function measureIdleFlows(testbed: Testbed, flows: number, seconds:
   if (answered < flows) throw new Error(`only ${answered} of ${flows} idle flows answer`);
   return cost;
 }
-
-const machineIdleMs = (): number => cpus().reduce((sum, { times }) => sum + times.idle, 0);

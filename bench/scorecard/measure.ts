@@ -1,7 +1,7 @@
 /** Runs the jobs of paths. The contenders run each job at the same time, each in sites of its own. */
-import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { allOrThrow, type NewSites } from "@arctic/testkit/sites/jobs.ts";
+import { watchLoad } from "../dataplane/load.ts";
 import { figure } from "../support/report.ts";
 import { type Figures, type JobName, jobOf, type Run } from "./jobs.ts";
 import type { Path } from "./paths.ts";
@@ -174,12 +174,4 @@ function logSamples(path: Path, samples: readonly Sample[]): void {
     );
     process.stderr.write(`${path.name}, ${name}: ${texts.join("; ")}\n`);
   }
-}
-
-/** Returns a function that tells how many CPUs of the machine were busy since this call, on average. */
-function watchLoad(): () => number {
-  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0);
-  const startedAt = performance.now();
-  const before = idleMs();
-  return () => Math.max(0, cpus().length - (idleMs() - before) / (performance.now() - startedAt));
 }
