@@ -243,7 +243,9 @@ describe("credentials in a cluster of three", () => {
     );
     expect(rotations.length).toBeGreaterThanOrEqual(3);
     const allLines = cluster.members.flatMap(({ agent }) => agent.logLines).join("");
-    expect(allLines).not.toMatch(/sec_[A-Za-z0-9_-]{20}|eyJ[A-Za-z0-9_-]+\./);
+    // A random request id can contain the first characters of a token.
+    const withoutRequestIds = allLines.replaceAll(/"request_id":"[\w-]{22}"/g, "");
+    expect(withoutRequestIds).not.toMatch(/sec_[A-Za-z0-9_-]{20}|eyJ/);
   });
 
   it("ends the old secret at once on every peer if requested", async () => {
