@@ -40,10 +40,8 @@ const SETUP: Setup = {
 };
 const DNSMASQ = ["dnsmasq", "--keep-in-foreground", "--log-facility=-", "--pid-file", "-C", "/dev/null", "-R", "-h"];
 const ZONE = ["--address=/corp.example/10.71.3.10", "--local-ttl=3600"];
-/** The goals are the ratios of a cache in the first dnsmasq, which would drop the flag AD of public answers. */
+/** A cached answer may not get slower than in the last release. */
 const RELEASED_RATIO = { new: 1.59, same: 1.34 } as const;
-/** The limit: a cached answer passes through two processes. */
-const TWO_PROCESSES = 3;
 const CACHED = "www.corp.example";
 /** The baseline's server and client are two machines without Arctic, on a bridge like that of a LAN. */
 const PLAIN = { server: "guest-b", client: "guest-a", address: "10.99.0.1" } as const;
@@ -127,7 +125,6 @@ async function cachedAnswerRow(socket: "new" | "same"): Promise<Row> {
   const name = `a cached answer to ${socket === "new" ? "a new socket" : "the same socket"}`;
   return row(name, "µs", median(arctic), "dnsmasq alone", median(alone), {
     atMost: RELEASED_RATIO[socket],
-    limit: TWO_PROCESSES,
   });
 }
 
