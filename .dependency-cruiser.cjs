@@ -9,16 +9,13 @@ const coreOrder = [
   "license",
   "registry",
   "kinds",
-  "compat",
   "trust",
   "access",
   "gossip",
   "node",
   "host",
-  "compat/exports",
 ];
-/** A layer includes its subfolders, except `compat`, whose subfolder is a layer of its own. */
-const filesOf = (layer) => (layer === "compat" ? "compat/[^/]+$" : `${layer}/`);
+const filesOf = (layer) => `${layer}/`;
 const coreLayers = coreOrder.map((layer, index) => ({
   name: `core-${layer}-imports-only-lower-layers`,
   comment:
@@ -37,7 +34,7 @@ const coreLayers = coreOrder.map((layer, index) => ({
 /** The parts of the two programs, from the lowest to the highest. Parts in one inner list do not import each other. */
 const partsByProgram = {
   dataplane: [["base"], ["plan"], ["pegasus", "tempest", "resolver"], ["kernel", "paths"], ["monitoring"], ["program"]],
-  agent: [["base"], ["storage"], ["gateway"], ["peer"], ["monitoring"], ["api", "sign-in"]],
+  agent: [["base"], ["storage"], ["stored"], ["gateway"], ["peer"], ["monitoring"], ["api", "sign-in"]],
 };
 const programLayers = Object.entries(partsByProgram).flatMap(([program, layers]) =>
   layers.map((parts, index) => ({
@@ -146,7 +143,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|(api/client/)?internal(-fleet|-plan)?\\.ts|agent\\.ts|base/addresses/forbidden-addresses\\.ts|platforms/|base/pacing\\.ts|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts|api/client/(portable/)?index\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|internal(-fleet|-plan)?\\.ts|agent\\.ts|base/addresses/forbidden-addresses\\.ts|platforms/|base/pacing\\.ts|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

@@ -4,9 +4,9 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
-import { createDeviceKeys } from "../../packages/agent/src/api/client/portable/index.ts";
 import { started, stopped } from "../agent/built.ts";
 import { limited, median, report, row, shown } from "../support/report.ts";
 

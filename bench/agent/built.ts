@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { type Bootstrapped, type Client, createClient } from "@arctic/client";
 import { loopbackEnvironment } from "@arctic/testkit/agents/agent-process.ts";
-import { type Bootstrapped, type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
 import { MAIN, programEnvironment, programOptions } from "./program.ts";
 
 /** The built agent in a process of its own. */

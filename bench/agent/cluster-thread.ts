@@ -1,7 +1,7 @@
 import { parentPort, workerData } from "node:worker_threads";
+import type { Bootstrapped } from "@arctic/client";
 import type { License, Notice } from "@arctic/core";
 import { bootstrapped, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
-import type { Bootstrapped } from "../../packages/agent/src/api/client/index.ts";
 
 /** The data that a thread starts with. */
 export interface Part {

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
+import { ApiError, type Client, ConnectionError, createClient } from "@arctic/client";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
-import { ApiError, type Client, ConnectionError, createClient } from "../../packages/agent/src/api/client/index.ts";
 import type { Command, Part, Progress, Started } from "./cluster-thread.ts";
 
 /** An agent accepts 32 unauthenticated connections from one address, including those of this client. */

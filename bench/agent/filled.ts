@@ -1,5 +1,6 @@
 import * as nodeCrypto from "node:crypto";
 import { join } from "node:path";
+import type { Bootstrapped } from "@arctic/client";
 import {
   admitPeer,
   createId,
@@ -14,7 +15,6 @@ import {
 import { bootstrapped, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
 import type { Authority } from "@arctic/testkit/agents/authority.ts";
 import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
-import type { Bootstrapped } from "../../packages/agent/src/api/client/index.ts";
 import { openSqliteStore } from "../../packages/agent/src/storage/store/sqlite-store.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);

@@ -1,9 +1,9 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
+import { createClient } from "@arctic/client";
 import { clientOf } from "@arctic/testkit/agents/agents.ts";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
-import { createClient } from "../../packages/agent/src/api/client/index.ts";
 import { limited, type Row } from "../support/report.ts";
 import { filledAgent } from "./filled.ts";
 import { programOptions } from "./program.ts";

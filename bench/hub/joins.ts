@@ -1,7 +1,7 @@
 /** Forms the cluster. The branches dial the hub, because their NAT lets nobody dial them. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { ApiError, type Client, createClient } from "@arctic/client";
 import type { License, PeerId } from "@arctic/core";
-import { ApiError, type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
 import { HUB } from "./site-plan.ts";
 
 export interface Host {

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { createDeviceKeys, wireguardKeyText } from "@arctic/agent/client/portable";
+import { createDeviceKeys } from "@arctic/client/internal";
+import { wireguardKeyText } from "@arctic/controlplane";
 import { uplinkOf } from "../../test/system/networks/model/layout.ts";
 import { placesOf } from "../../test/system/networks/sites.ts";
 import { namespaceNamed } from "../dataplane/load.ts";

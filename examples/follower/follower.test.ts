@@ -1,10 +1,11 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
+import { prepareTicket } from "@arctic/client/portable";
+import { problemsOf } from "@arctic/controlplane";
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { prepareTicket, problemsOf } from "../../packages/agent/src/api/client/portable/index.ts";
 import { composeFrom } from "../../packages/cli/src/compose/export.ts";
 import { askMembers } from "../../packages/cli/src/diagnosis/ask-members.ts";
 

@@ -3,13 +3,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { fetchCertificate } from "@arctic/client";
 import { CATALOG } from "@arctic/controlplane";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { startChild } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, expect, it } from "vitest";
 import { parse } from "yaml";
-import { fetchCertificate } from "../../packages/agent/src/api/client/index.ts";
 import { alertRules } from "./alerts.ts";
 import { grafanaDashboard } from "./monitoring.ts";
 

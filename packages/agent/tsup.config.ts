@@ -18,14 +18,9 @@ export default defineConfig(() => {
   return [
     {
       ...common,
-      entry: {
-        index: "src/index.ts",
-        client: "src/api/client/index.ts",
-        "client-portable": "src/api/client/portable/index.ts",
-        internal: "src/compat/internal-exports.ts",
-      },
+      entry: { index: "src/index.ts", client: "src/client.ts" },
       format: "esm",
-      // The control plane is not published, so the agent contains the parts that it exports.
+      // The control plane is not published, so the agent contains it.
       noExternal: ["@arctic/controlplane"],
       dts: {
         compilerOptions: {

@@ -1,6 +1,6 @@
 /** The dashboard of a company with long lists: its overview, matrix, lists and forms, and the accessibility of each page. */
-import { createDeviceKeys, wireguardKeyText } from "@arctic/agent/client/portable";
-import { readSharedTicket, sharedSecretOf } from "@arctic/client/internal";
+import { createDeviceKeys, readSharedTicket, sharedSecretOf } from "@arctic/client/internal";
+import { wireguardKeyText } from "@arctic/controlplane";
 import { nobleCrypto, operatorKeyFrom } from "@arctic/core";
 import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
-import type { Device } from "@arctic/agent/client";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import type { Device } from "@arctic/client";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { wireguardPublicKey } from "@arctic/core/access";
 import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";

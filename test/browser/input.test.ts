@@ -3,8 +3,8 @@
  * value.
  */
 import { writeFileSync } from "node:fs";
-import type { DeviceInput, RuleInput } from "@arctic/agent/client";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import type { DeviceInput, RuleInput } from "@arctic/client";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";

@@ -3,6 +3,7 @@
  */
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import type { Client } from "@arctic/client";
 import { ROLES } from "@arctic/core";
 import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
@@ -11,7 +12,6 @@ import { type Person, personWith } from "@arctic/testkit/cli/arctic.ts";
 import { recordDay } from "@arctic/testkit/doubles/recorded-day.ts";
 import type { Browser } from "playwright-core";
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
-import type { Client } from "../../packages/agent/src/api/client/index.ts";
 import { withCluster } from "../../packages/cli/src/config/config.ts";
 import { readConfig, writeConfig } from "../../packages/cli/src/config/config-file.ts";
 import { clusterFrom } from "../../packages/cli/src/session/bootstrap.ts";

@@ -3,7 +3,7 @@
  * arrive late, as they do over a slow WAN path, and the user acts as soon as the page allows.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import type { Browser, Page, Route } from "playwright-core";

@@ -1,4 +1,4 @@
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { ENROLMENTS, enrolledNameOf, personIdOf } from "@arctic/core/internal";
 import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";

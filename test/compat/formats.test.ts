@@ -4,6 +4,7 @@
  */
 
 import { readFileSync } from "node:fs";
+import type { Rule } from "@arctic/client";
 import { base64urlFromBytes } from "@arctic/core";
 import { defineKind, openNode } from "@arctic/host";
 import { clientOf, startTestAgent } from "@arctic/testkit/agents/agents.ts";
@@ -159,6 +160,8 @@ it("an agent opens the state of 0.6, with its names, expiring rule, people and s
 it("an agent opens the state of 0.7, with its suspension, rules for a gateway and imported server", async () => {
   const { at, json } = open("cluster-0.7");
   const { now, operator, secrets, ...expected } = json("expected.json");
+  // A rule's faults are not stored. These were about the data plane that ran when the sample was written.
+  expected.rules = expected.rules.map(({ faults: _, problem: __, ...stored }: Rule) => stored);
   travelTo(now);
   const dataplane = startScriptedDataplane(at("dataplane.sock"), reportWith(["10.1.0.1/24"]));
   dataplane.devicePort = 51_830;

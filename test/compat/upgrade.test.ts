@@ -4,11 +4,11 @@
  * still lists a and b.
  */
 import { readFileSync } from "node:fs";
+import { createClient } from "@arctic/client";
 import { clientOf, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
 import { personWith } from "@arctic/testkit/cli/arctic.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { parse } from "yaml";
-import { createClient } from "../../packages/agent/src/api/client/index.ts";
 import { unpack } from "./unpack.ts";
 
 const { at, json: file, remove } = unpack("cluster-0.1");
@@ -104,6 +104,6 @@ it("lists and revokes an old client by its old id, and its tokens end with it", 
   );
   const { access_token: token } = await clientOf(c, reader).getToken();
   const bearer = createClient({ endpoints: [`http://${c.address()}`], auth: { type: "token", token } });
-  await operator.ok("credentials", "revoke", reader.client_id, "--yes");
+  await operator.ok("credentials", "delete", reader.client_id, "--yes");
   await expect.poll(() => bearer.listPeers().catch(({ code }) => code)).toBe("UNAUTHORIZED");
 });

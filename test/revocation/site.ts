@@ -7,12 +7,12 @@ import { readFileSync } from "node:fs";
 import type { ServerResponse } from "node:http";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { join } from "node:path";
+import { type Client, createClient } from "@arctic/client";
 import {
   reportWith,
   type ScriptedDataplane,
   startScriptedDataplane,
 } from "@arctic/testkit/doubles/scripted-dataplane.ts";
-import { type Client, createClient } from "../../packages/agent/src/api/client/index.ts";
 import type { Clock } from "../../packages/agent/src/base/host/clock.ts";
 import { type Agent, type AgentConfig, createAgent } from "../../packages/agent/src/index.ts";
 import type { PeerId } from "../../packages/core/src/index.ts";

@@ -1,8 +1,8 @@
 /** The kinds of steps in a history. Each step acts on the cluster, and tells the judge what result to expect. */
 import { createHash } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
+import type { Change } from "@arctic/client";
 import type { Random } from "@arctic/testkit/base/random.ts";
-import type { Change } from "../../packages/agent/src/api/client/index.ts";
 import { backUp } from "../../packages/agent/src/storage/state/backup.ts";
 import { restore } from "../../packages/agent/src/storage/state/restore.ts";
 import type { Result } from "./cli.ts";

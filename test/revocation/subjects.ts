@@ -1,5 +1,5 @@
 /** The devices, rules and networks that histories change, and their translation between the product and the model. */
-import type { Client } from "../../packages/agent/src/api/client/index.ts";
+import type { Client } from "@arctic/client";
 import type { PeerId } from "../../packages/core/src/index.ts";
 import type { Kind, State, Subject, Value } from "./model.ts";
 

@@ -10,7 +10,6 @@ import {
   checkLicense,
   createClusterNode,
   createIdentity,
-  foundCluster,
   type Identity,
   type JsonObject,
   LIMITS,
@@ -25,9 +24,9 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
+import { LEVEL_FIELDS } from "@arctic/core/internal";
 import { refusalFromRejection, throwIfRejected } from "./api/http/refusals.ts";
 import { AGENT_VERSION } from "./base/host/version.ts";
-import { FEATURES } from "./compat/features.ts";
 import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./storage/state/peer-key.ts";
 import type { LocalMetadata, Store, StoreChange } from "./storage/store/store.ts";
 
@@ -71,18 +70,12 @@ export function validateLicense(crypto: Crypto, roots: readonly LicenseRoot[], d
 /**
  * Makes this host a peer and the founder of its own cluster, completely or not at all. Throws Refusal and StoreError.
  */
-export function bootstrapPeer(
-  parts: BootstrapParts,
-  license: License,
-  request: Bootstrap & { readonly signsApprovals: boolean },
-  now: Millis,
-): NewPeer {
+export function bootstrapPeer(parts: BootstrapParts, license: License, request: Bootstrap, now: Millis): NewPeer {
   const { crypto } = parts;
   const identity = createIdentity(crypto, now);
   const secret = createSecret(crypto);
   const operator = operatorKeyFrom(crypto, secret, { now });
-  const found = request.signsApprovals ? foundClosedCluster : foundCluster;
-  const founding = found({ crypto, operator, customerId: license.customer_id, now }, identity.peerId);
+  const founding = foundClosedCluster({ crypto, operator, customerId: license.customer_id, now }, identity.peerId);
   const metadata = {
     ...metadataOf(identity, license, founding.clusterId, now),
     ...(request.license_root === undefined ? {} : { license_root: request.license_root }),
@@ -190,7 +183,7 @@ function memberRecords(parts: BootstrapParts, member: NewMember, now: Millis): r
     api_access: "full",
     tls_fingerprint: parts.tlsFingerprint,
     agent_version: AGENT_VERSION,
-    features: FEATURES,
+    ...LEVEL_FIELDS,
     created_at: rfc3339FromMs(now),
   };
   const { rejection } = node.handle({ type: "write", kind: "peer", id: identity.peerId, body }, present);

@@ -197,13 +197,13 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     notifier.start(notifierSource(peer, { tickets, clock }), config());
     log.info("peer.started", { peer_id: metadata.peer_id, cluster_id: peer.node.cluster.id });
   };
-  const bootstrap = (request: Bootstrap, isTrusted: boolean, signsApprovals: boolean): Bootstrapped => {
+  const bootstrap = (request: Bootstrap, isTrusted: boolean): Bootstrapped => {
     if (peer !== undefined) throw alreadyBootstrapped(peer);
     const now = clock.now();
     const roots = rootsWith(request.license_root);
     const { license, isRootLimited } = validateLicense(crypto, roots, request.license, now);
     if (!isTrusted && !isRootLimited) throw remoteBootstrapForbidden(license);
-    const made = bootstrapPeer(partsWith(roots), license, { ...request, signsApprovals }, now);
+    const made = bootstrapPeer(partsWith(roots), license, request, now);
     runNew(made);
     return made.reply;
   };

@@ -4,7 +4,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type Decider, msFromRfc3339, type PeerId, type ServiceId, type SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
 import { backoffMs } from "@arctic/core/internal/pacing";
-import { capabilitiesOfAgent, emptyIfUnknown, isUnknownQuery, lacksApprovals } from "./compat/old-agents.ts";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
 import type { CallHeaders, HttpSession, Parts } from "./http/session.ts";
@@ -45,6 +44,8 @@ import {
 /** How often to sign again. Another operator may change the subject between the agent's request and our signature. */
 const SIGNING_TRIES = 5;
 const RETRY_MS = 25;
+/** The lowest level of an agent that accepts this client's records. */
+const SIGNING_LEVEL = 2;
 
 export function accessMethods(session: HttpSession, extra: CallHeaders) {
   const call = <N extends OperationName>(name: N, parts: Parts = {}, headers = extra) =>
@@ -67,6 +68,7 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
         const maySign = error instanceof ApiError && session.canSign && tries < SIGNING_TRIES;
         const sign = maySign ? signerFor(error.details) : undefined;
         if (sign === undefined) throw error;
+        requireSameRecords(error as ApiError);
         // Behind a load balancer, two agents may disagree until gossip has reached both.
         if (tries > 1) await sleep(backoffMs(tries, RETRY_MS));
         records = await session.decision(sign, headers);
@@ -107,14 +109,11 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
       ...direct,
       ifMatch: extra.ifMatch,
     });
-  /** Returns false if the agent or the credential does not support approvals. Throws all other errors. */
-  const ignoreIfUnsupported = async (error: unknown): Promise<false> => {
-    const getAccess = () => call("getAccess", {}, direct);
-    if (error instanceof ApiError && (await lacksApprovals(error.code, session.hasStandIn, getAccess))) return false;
+  /** Returns false if the credential cannot sign, because peers know only the hash of its secret. Throws all other errors. */
+  const ignoreIfUnsupported = (error: unknown): false => {
+    if (error instanceof ApiError && error.code === "FORBIDDEN" && session.hasStandIn) return false;
     throw error;
   };
-  const agentCapabilities = async () =>
-    capabilitiesOfAgent(await call("getAccess", {}, { ...direct, peer: extra.peer }));
   const nameOf = (name: string): string => OPERATIONS.putRule.params.safeParse({ name }).data?.name ?? name;
 
   /** Sends a request that changes a service, and then approves the settings that the request names. */
@@ -139,7 +138,7 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
     ...signInMethods(call, signed),
     /**
      * Changes many networks, devices and rules at once. The agent stores all of the changes or none, in any order, and
-     * gateways enforce them together. Agents before 0.6 refuse it.
+     * gateways enforce them together.
      * @param joining hosts that the changes may name although they are not members yet
      */
     applyChanges: (changes: readonly PolicyChange[], { joining }: { readonly joining?: readonly PeerId[] } = {}) => {
@@ -192,8 +191,8 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
       ),
     /** Like `allDevices`, but includes the devices that people have enrolled. */
     allDevicesWithEnrolled: (): Promise<Device[]> =>
-      withEnrolled(
-        (query) => call("listDevices", { query }),
+      allPages(
+        (query) => call("listDevices", { query: { ...query, enrolled: "true" } }),
         (page) => page.devices,
       ),
     getDevice: (name: string) => call("getDevice", { params: { name } }),
@@ -201,25 +200,23 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
      * Adds or replaces the device with this name. A revoked key is reinstated if `reinstate` is true, and refused with
      * `KEY_REVOKED` if it is false. By default, the key is reinstated only if the device is being added.
      */
-    putDevice: async (
+    putDevice: (
       name: string,
       device: DeviceInput,
       { reinstate }: { readonly reinstate?: boolean | undefined } = {},
     ) => {
       const body = withoutReadOnlyFields(OPERATIONS.putDevice, device, nameOf(name));
-      // An agent that does not track revoked keys refuses the parameter.
-      const query = reinstate !== undefined && (await agentCapabilities()).enforcesRevocations ? { reinstate } : {};
-      return signed("putDevice", { params: { name }, query, body }, (facts) =>
+      return signed("putDevice", { params: { name }, query: { reinstate }, body }, (facts) =>
         deviceStatements(nameOf(name), OPERATIONS.putDevice.body.parse(body), facts),
       );
     },
     listRevokedKeys: (query: QueryOf<"listRevokedKeys"> = {}) => call("listRevokedKeys", { query }),
-    /** All pages of `listRevokedKeys`. Empty before 0.5. */
+    /** All pages of `listRevokedKeys`. */
     allRevokedKeys: (): Promise<RevokedKey[]> =>
       allPages(
         (query) => call("listRevokedKeys", { query }),
         (page) => page.revoked_keys,
-      ).catch(emptyIfUnknown),
+      ),
     /** Deletes a device and revokes its key. For an enrolled device, the revocation is the only record. */
     deleteDevice: (name: string) =>
       signed("deleteDevice", { params: { name } }, ({ public_key, ...facts }) =>
@@ -251,8 +248,8 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
       ),
 
     listFailovers: () => call("listFailovers"),
-    /** The groups of gateways between which devices fail over. Empty before 0.5. */
-    allFailovers: (): Promise<Failover[]> => call("listFailovers").then(({ failovers }) => failovers, emptyIfUnknown),
+    /** The groups of gateways between which devices fail over. */
+    allFailovers: (): Promise<Failover[]> => call("listFailovers").then(({ failovers }) => failovers),
     /** Returns the state of the answering gateway's resolver, and its recent clients. */
     getResolver: () => call("getResolver", {}),
     /** Turns the answering gateway's resolver on or off. */
@@ -295,10 +292,10 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
       signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
     /** Checks whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
     checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
-    /** Returns the allowed access between each pair of networks, groups and devices. Agents before 0.5 refuse it. */
+    /** Returns the allowed access between each pair of networks, groups and devices. */
     getAccessMatrix: (query: QueryOf<"getAccessMatrix"> = {}) => call("getAccessMatrix", { query }),
     listDeviceStates: (query: QueryOf<"listDeviceStates"> = {}) => call("listDeviceStates", { query }),
-    /** Returns whether each device is connected. The answering peer asks the gateways. Agents before 0.5 refuse it. */
+    /** Returns whether each device is connected. The answering peer asks the gateways. */
     allDeviceStates: (): Promise<DeviceState[]> =>
       allPages(
         (query) => call("listDeviceStates", { query }),
@@ -307,25 +304,23 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
 
     /** Like `allDeviceStates`, but includes the devices that people have enrolled. */
     allDeviceStatesWithEnrolled: (): Promise<DeviceState[]> =>
-      withEnrolled(
-        (query) => call("listDeviceStates", { query }),
+      allPages(
+        (query) => call("listDeviceStates", { query: { ...query, enrolled: "true" } }),
         (page) => page.states,
       ),
 
     listConflicts: (query: QueryOf<"listConflicts"> = {}) => call("listConflicts", { query }),
-    /** All pages of `listConflicts`. Empty before 0.5. */
+    /** All pages of `listConflicts`. */
     allConflicts: (): Promise<Conflict[]> =>
       allPages(
         (query) => call("listConflicts", { query }),
         (page) => page.conflicts,
-      ).catch(emptyIfUnknown),
+      ),
     /**
      * Resolves a conflict by signing its kept version again. Fails if the subject changed after the conflict was read.
      */
     dismissConflict: ({ subject, kept: { value } }: Pick<Conflict, "subject" | "kept">) =>
-      signed("dismissConflict", { body: { subject, value } }, (facts) =>
-        dismissalStatements(subject as Subject, value, facts),
-      ),
+      signed("dismissConflict", { body: { subject, value } }, () => dismissalStatements(subject as Subject, value)),
 
     getAccess: () => call("getAccess"),
     /** Makes exits carry only approved services from now on. This cannot be undone. */
@@ -342,8 +337,7 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
       const isEnded = session.canSign && (await end(service_id).then(() => true, ignoreIfUnsupported));
       const parts = { params: { service_id } };
       if (!isEnded) return call("deleteService", parts);
-      // The service has ended even if this call fails. It is for a source that does not know approvals, and so keeps
-      // its record.
+      // The service has ended even if this call fails. It only makes the source delete its record at once.
       await call("deleteService", parts).catch((error: unknown) => {
         if (!(error instanceof ApiError || error instanceof ConnectionError)) throw error;
       });
@@ -352,15 +346,16 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
   return { methods, approved };
 }
 
-/** Reads all pages of a list with enrolled devices. An agent that does not know them refuses the parameter. */
-function withEnrolled<Page extends { readonly next_cursor?: string | undefined }, Item>(
-  read: (query: QueryOf<"listDevices">) => Promise<Page>,
-  itemsOf: (page: Page) => Item[],
-): Promise<Item[]> {
-  return allPages((query) => read({ ...query, enrolled: "true" }), itemsOf).catch((error: unknown) => {
-    if (isUnknownQuery(error)) return allPages(read, itemsOf);
-    throw error;
-  });
+/**
+ * Throws ApiError if the agent that asks for signatures expects other records than this client signs. Approvals are the
+ * same at every level.
+ */
+function requireSameRecords({ endpoint, details }: ApiError): void {
+  const { level = 1, subject } = details as Partial<Asked>;
+  if (level >= SIGNING_LEVEL || subject?.startsWith("approval:")) return;
+  const message =
+    "nothing was changed, because this agent runs 0.8, and needs records that newer clients no longer sign: send the change to an upgraded agent, or upgrade this one";
+  throw new ApiError(endpoint, 409, "CONFLICT", message);
 }
 
 interface Asked {
@@ -368,6 +363,7 @@ interface Asked {
   readonly after: string;
   readonly value?: object;
   readonly facts?: unknown;
+  readonly level?: number;
 }
 
 const just = (subject: Statement["subject"], value: object | undefined): Statement[] => [{ subject, value }];

@@ -21,9 +21,6 @@ import { revokeKeepingRemovals } from "@arctic/core/internal";
 import { accessMethods } from "./access.ts";
 import { systemClock } from "./base/clock.ts";
 import { type ChangesOptions, followChanges, type ResourceChange, type Resources, type SyncState } from "./changes.ts";
-import { refounded, type UpgradedClient } from "./compat/cluster-upgrade.ts";
-import { isUnknownQuery } from "./compat/old-agents.ts";
-import { idToRevoke, oldHashOf, proofOfOldHash } from "./compat/old-credentials.ts";
 import { ApiError } from "./http/error.ts";
 import { type CallHeaders, type ClientOptions, HttpSession, type Parts } from "./http/session.ts";
 import { mergeMethods } from "./merge.ts";
@@ -37,6 +34,8 @@ import type { Peer } from "./schema/peer.ts";
 import type { Service } from "./schema/service.ts";
 import { createNamedClient } from "./signing/named-client.ts";
 import { createSecret } from "./signing/secret.ts";
+import { refounded, type UpgradedClient } from "./stored/cluster-upgrade.ts";
+import { idToRevoke, oldHashOf, proofOfOldHash } from "./stored/hashed-secrets.ts";
 import { ticketMethods } from "./tickets.ts";
 
 /**
@@ -155,7 +154,7 @@ function clientOver(session: HttpSession, extra: CallHeaders) {
      */
     reopen: (body: BodyOf<"reopen"> = {}) => call("reopen", { body }),
 
-    /** Returns the cluster's problems and the state of each site, network and service. Agents before 0.5 refuse it. */
+    /** Returns the cluster's problems and the state of each site, network and service. */
     getOverview: () => call("getOverview"),
     /** The peer's report about itself. `host` also checks its host, and `texts` adds rules and logs. */
     getReport: (detail?: QueryOf<"getReport">["detail"]) => call("getReport", { query: { detail } }),
@@ -195,7 +194,7 @@ function clientOver(session: HttpSession, extra: CallHeaders) {
      * @param check receives the peer before it is admitted, and throws to reject it
      */
     addPeer: async (
-      { name, ...body }: BodyOf<"addPeer">,
+      { name, ...body }: BodyOf<"addPeer"> & { readonly name?: string | undefined },
       check?: (found: FoundPeer) => Promise<void>,
     ): Promise<Peer> => {
       const peer = await decided(
@@ -210,18 +209,14 @@ function clientOver(session: HttpSession, extra: CallHeaders) {
     updatePeer: (peerId: PeerId, body: BodyOf<"updatePeer">) =>
       call("updatePeer", { params: { peer_id: peerId }, body }),
     /**
-     * Revokes a peer in the whole cluster. All members see `reason`, including the revoked peer. A query object
-     * passed in place of `reason` is ignored. `successorName` names the member that takes the peer's place.
+     * Revokes a peer in the whole cluster. All members see `reason`, including the revoked peer.
+     * `successorName` names the member that takes the peer's place.
      */
-    deletePeer: (peerId: PeerId, reason?: string | QueryOf<"deletePeer">, successorName?: string) => {
+    deletePeer: (peerId: PeerId, reason = "deleted by an operator", successorName?: string) => {
       const params = { peer_id: peerId };
-      const text = typeof reason === "string" ? reason : "deleted by an operator";
-      if (successorName === undefined) return decided("deletePeer", { params }, (by) => revoke(by, peerId, text));
-      const sign = (by: Decider) => replacePeer(by, peerId, text, successorName);
-      return decided("deletePeer", { params, query: { successor_name: successorName } }, sign).catch((error) => {
-        if (!isUnknownQuery(error)) throw error;
-        return decided("deletePeer", { params }, sign);
-      });
+      if (successorName === undefined) return decided("deletePeer", { params }, (by) => revoke(by, peerId, reason));
+      const sign = (by: Decider) => replacePeer(by, peerId, reason, successorName);
+      return decided("deletePeer", { params, query: { successor_name: successorName } }, sign);
     },
     removeSelf: () => call("removeSelf"),
 

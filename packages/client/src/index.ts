@@ -4,8 +4,6 @@ export type { ClientId, License, PeerId, ServiceId, SignedRecord } from "@arctic
 export { parseScope, ROLES, SCOPES, type Scope, scopeName } from "@arctic/core";
 export type { ChangesOptions, ResourceChange, Resources, SyncState } from "./changes.ts";
 export { type Client, createClient, type FoundPeer, type OnSecret } from "./client.ts";
-export { type UpgradedClient, upgradedClientId } from "./compat/cluster-upgrade.ts";
-export type { DeletedPeer, KeptToken, TokenStore } from "./compat/deprecated.ts";
 export { isLoopbackHost, parseEndpoint } from "./http/endpoint.ts";
 export { ApiError, ConnectionError, type ErrorCode, TlsMismatchError } from "./http/error.ts";
 export { fetchCertificate, fetchTlsFingerprint, firstListening, type Trust } from "./http/opening.ts";
@@ -113,3 +111,7 @@ export {
 } from "./schema/sign-in.ts";
 export { type ListedTicket, MAX_TICKET_USES, type Redeemed, type RedeemedShared } from "./schema/ticket.ts";
 export { createSecret } from "./signing/secret.ts";
+export {
+  type UpgradedClient,
+  upgradedClientId,
+} from "./stored/cluster-upgrade.ts";

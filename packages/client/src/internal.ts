@@ -1,6 +1,5 @@
 /** For Arctic's own packages of the same version. These exports are not for applications, and may change in any version. */
 
-export { isUnknownQuery } from "./compat/old-agents.ts";
 export { createBatch } from "./portable/batch.ts";
 export { createDeviceKeys } from "./portable/device-keys.ts";
 export { prepareSharedTicket } from "./portable/prepare-shared-ticket.ts";

@@ -1,6 +1,5 @@
 /** The client's methods for named servers, forwarded domains and the cluster domain. */
 
-import { emptyIfUnknown } from "./compat/old-agents.ts";
 import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
 import type { Parts } from "./http/session.ts";
 import { allPages } from "./pages.ts";
@@ -33,7 +32,7 @@ export function nameMethods(call: Call, signed: Signed) {
 
   return {
     listNames: (query: QueryOf<"listNames"> = {}) => call("listNames", { query }),
-    /** All pages of `listNames`. Agents before 0.6 refuse it. */
+    /** All pages of `listNames`. */
     allNames: (): Promise<DnsName[]> =>
       allPages(
         (query) => call("listNames", { query: { ...PAGE, ...query } }),
@@ -41,12 +40,12 @@ export function nameMethods(call: Call, signed: Signed) {
       ),
 
     listServers: (query: QueryOf<"listServers"> = {}) => call("listServers", { query }),
-    /** All pages of `listServers`. Empty before 0.6. */
+    /** All pages of `listServers`. */
     allServers: (): Promise<Server[]> =>
       allPages(
         (query) => call("listServers", { query: { ...PAGE, ...query } }),
         (page) => page.servers,
-      ).catch(emptyIfUnknown),
+      ),
     getServer: (name: string) => call("getServer", { params: { name } }),
     /** Creates or replaces a named server. `name` is without the cluster domain. Rules follow the new addresses. */
     putServer: (name: string, server: ServerInput) => put("putServer", "server", name, server),
@@ -54,12 +53,12 @@ export function nameMethods(call: Call, signed: Signed) {
       signed("deleteServer", { params: { name } }, statementsFor({ type: "server", name, value: null })),
 
     listDomains: (query: QueryOf<"listDomains"> = {}) => call("listDomains", { query }),
-    /** All pages of `listDomains`. Empty before 0.6. */
+    /** All pages of `listDomains`. */
     allDomains: (): Promise<Domain[]> =>
       allPages(
         (query) => call("listDomains", { query: { ...PAGE, ...query } }),
         (page) => page.domains,
-      ).catch(emptyIfUnknown),
+      ),
     getDomain: (name: string) => call("getDomain", { params: { name } }),
     /** Makes every gateway forward a domain. This allows DNS from the gateways to the domain's servers. */
     putDomain: (name: string, domain: DomainInput) => put("putDomain", "domain", name, domain),

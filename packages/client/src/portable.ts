@@ -1,5 +1,4 @@
 /** Tickets and display texts. They use no Node APIs, so they also run in a browser. */
-export { capabilitiesOfPeer, isUnknownRoute } from "./compat/old-agents.ts";
 export * from "./portable/describe.ts";
 export { createEventReader } from "./portable/event-reader.ts";
 export * from "./portable/hide-secrets.ts";
@@ -22,3 +21,4 @@ export * from "./portable/traffic/gateway-poll.ts";
 export * from "./portable/traffic/merge-flows.ts";
 export * from "./portable/traffic/merge-top.ts";
 export * from "./portable/traffic/texts.ts";
+export { isUnknownField } from "./portable/unknown-field.ts";

@@ -1,6 +1,5 @@
 /** The routes of the API with the schemas of their requests and replies. The agent serves the same table. */
 
-export * from "./compat/schema/deprecated-fields.ts";
 export * from "./schema/access.ts";
 export * from "./schema/bootstrap.ts";
 export * from "./schema/change-set.ts";

@@ -1,5 +1,5 @@
 /** Builds and signs operators' tokens and records. The agent uses the same functions for callers that cannot sign. */
-export { oldHashOf, proofOfOldHash } from "./compat/old-credentials.ts";
+
 export * from "./signing/named-client.ts";
 export * from "./signing/secret.ts";
 export * from "./signing/service-grant.ts";
@@ -19,3 +19,4 @@ export {
   signStatement,
   withKnowledge,
 } from "./signing/statements.ts";
+export { oldHashOf, proofOfOldHash } from "./stored/hashed-secrets.ts";

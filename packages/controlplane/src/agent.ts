@@ -21,7 +21,7 @@ export { emptyDraft } from "./changes/empty-draft.ts";
 export { etagFor, etagOfDefaults, existing, type Requested } from "./changes/items.ts";
 export type { ChangeScene, Planned } from "./changes/planned.ts";
 export { etagOfDelegation, termsOf } from "./changes/sign-in.ts";
-export { isRecordOf, isSameValue, knowledgeFor, needsWrite } from "./changes/statements.ts";
+export { isSameValue, knowledgeFor, needsWrite, recordsFor } from "./changes/statements.ts";
 export { latestOf, undoneBy } from "./changes/undoes.ts";
 export { firstMismatch, type Unsigned, unsignedSetOf } from "./changes/unsigned-set.ts";
 export { type ChangePlan, validateChanges } from "./changes/validate.ts";

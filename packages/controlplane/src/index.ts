@@ -3,9 +3,6 @@
 export { inheritedRules, reservedAddresses } from "./checks/address-reuse.ts";
 export { type Draft, deviceRangeOf, type Edit, itemsAfter, untouched, written } from "./checks/draft.ts";
 export { forbiddenRangeText, refusalsIn } from "./checks/refusals.ts";
-export { withDetail, withDetailOnly } from "./compat/fault-detail.ts";
-export { reasonForReplacing } from "./compat/old-revocations.ts";
-export { isUnknownField } from "./compat/refusals.ts";
 export {
   deviceFile,
   deviceFileName,
@@ -32,7 +29,6 @@ export { dnsNameOf, selectorShortener } from "./names/selectors.ts";
 export { networkState, overviewOf, pathText, siteState } from "./overview/overview.ts";
 export { isPublicAddress, onlyBareAddress, publicStandIn } from "./overview/public-peers.ts";
 export { hostIn } from "./overview/reach.ts";
-export { stepsOfChanges } from "./plan/change-steps.ts";
 export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";
 export { differenceOf, effects, NO_EFFECTS } from "./plan/effects.ts";
 export { apply, diff, diffToStored, isChanging, type Step, selectorsOf, subjectAfter } from "./plan/planner.ts";
@@ -60,7 +56,6 @@ export {
   requestOf,
   type StepDetails,
   stepText,
-  withRulesRecreated,
 } from "./plan/steps.ts";
 export { CATALOG, entryOf, type ProblemKind } from "./problems/catalog.ts";
 export { type ClusterView, problemsOf } from "./problems/cluster-problems.ts";
@@ -88,15 +83,16 @@ export {
   joinHops,
   stepsOf,
   traceBothEnds,
-  traceToName,
   UNTRACED_HOP,
 } from "./queries/trace.ts";
+export { withDetail, withDetailOnly } from "./records/fault-detail.ts";
 export { accessIn, accessOf, atSessionGateway, connectable, pendingAddress } from "./resources/access.ts";
 export {
   type Configuration,
   isAgent,
   isEnded,
   peersIn,
+  reasonForReplacing,
   successorOf,
   withMembers,
   withPeersMapped,

@@ -66,11 +66,10 @@ export {
   type Gateways,
   gatewaysFrom,
   hostRoutesInto,
-  isFollower,
-  rulesAsCarried,
   twinAddresses,
   whyNotCarried,
 } from "./access/gateways.ts";
+export { isFollower, isOutdated, LEVEL, levelOf } from "./access/level.ts";
 export * from "./access/match.ts";
 export {
   atItsSite,
@@ -111,6 +110,4 @@ export {
 export { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "./access/versions/subjects.ts";
 export type { Suspension } from "./access/versions/suspensions.ts";
 export type { Conflict, DeviceOrigin, RevokedKey, SubjectVersion } from "./access/versions/versions.ts";
-export { type Capabilities, capabilitiesOf, hasFeature } from "./compat/capabilities.ts";
-export { findObstacles, type Obstacle } from "./compat/exports/obstacles.ts";
 export { policySubjectOf } from "./kinds/policy.ts";

@@ -1,27 +1,10 @@
+export { LIMITS } from "./base/public-limits.ts";
 export type { Rejection, RejectionCode } from "./base/rejection.ts";
 export type { Result } from "./base/result.ts";
 export { type Millis, msFromRfc3339, type Now, rfc3339FromMs } from "./base/time.ts";
-export {
-  type AcceptedSecret,
-  countingCredential,
-  createClusterNode,
-  createSharedRecords,
-  cryptoFromNode,
-  kindTable,
-  LIMITS,
-  type NodeCrypto,
-  type OldClusterNode,
-  type OldInput,
-  type OldKindDefinition,
-  type OldNodeOptions,
-  type Secret,
-  type SecretName,
-  type SharedRecords,
-  type SignatureCheck,
-} from "./compat/exports/deprecated.ts";
 export type { Crypto } from "./crypto/crypto.ts";
 export { nobleCrypto, sha256 } from "./crypto/noble-crypto.ts";
-export type { NodeCryptoModule } from "./crypto/node-crypto.ts";
+export { cryptoFromNode, type NodeCryptoModule } from "./crypto/node-crypto.ts";
 export { verifySignature } from "./crypto/strict-ed25519.ts";
 export { base64urlFromBytes, bytesFromBase64url } from "./encoding/base64url.ts";
 export { canonicalJson } from "./encoding/canonical-json.ts";
@@ -49,6 +32,7 @@ export {
 } from "./identity/id.ts";
 export { createIdentity, type Identity, type OperatorKey, operatorKeyFrom } from "./identity/identity.ts";
 export type { CredentialBody } from "./kinds/credential.ts";
+export { kindTable } from "./kinds/kinds.ts";
 export { isPeerBody, type PeerBody } from "./kinds/peer.ts";
 export { subjectOf } from "./kinds/revocation.ts";
 export { isServiceBody, type ServiceBody } from "./kinds/service.ts";
@@ -75,6 +59,7 @@ export type {
   RegistryHashes,
   RegistryView,
 } from "./node/contract/view.ts";
+export { createClusterNode } from "./node/node.ts";
 export type { DigestGroup, KindDefinition, UnknownKinds } from "./registry/kind.ts";
 export { mergeRecords } from "./registry/merge.ts";
 export {

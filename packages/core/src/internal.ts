@@ -8,6 +8,7 @@ export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export { hostSelectedBy, selectorOfFormer, selectorOfPeer } from "./access/gateway-selectors.ts";
 export { ownAddressesIn } from "./access/gateways.ts";
 export type { HostPorts } from "./access/grants.ts";
+export { LEVEL_FIELDS } from "./access/level.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
 export {
   claimValues,
@@ -42,10 +43,10 @@ export {
   personSelector,
 } from "./access/sign-in/records.ts";
 export { partsOf } from "./access/sites.ts";
+export { isShadow } from "./access/stored/shadow-records.ts";
 export { endOfRule, isName } from "./access/values.ts";
 export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
 export { isSuspending, RESUMED } from "./access/versions/suspensions.ts";
-export { isResumingBatch } from "./compat/old-suspensions.ts";
 export { signObject } from "./crypto/signed.ts";
 export { predecessorsAfter, withKept } from "./license/kept-licenses.ts";
 export { operatorsOf } from "./license/license.ts";

@@ -2,7 +2,7 @@
  * Compares the gateways' flow logs with what the probes saw. The probes are sent anew while the gateways work, so no
  * documented gap of the log (docs/reference/measurements.md) can excuse a missing flow.
  */
-import type { FlowsView, MergedFlow } from "@arctic/agent/client/portable";
+import type { FlowsView, MergedFlow } from "@arctic/client/portable";
 import type { Cluster } from "./cluster.ts";
 import { inquiryOf, type Situation } from "./judge.ts";
 import type { Gateway } from "./model/layout.ts";

@@ -4,8 +4,8 @@
  */
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { createClient, type TraceRequest } from "@arctic/agent/client";
-import { traceBothEnds } from "@arctic/agent/client/portable";
+import { createClient, type TraceRequest } from "@arctic/client";
+import { traceBothEnds } from "@arctic/controlplane";
 import type { KnownCluster } from "../../../packages/cli/src/config/config.ts";
 
 export interface Question {

@@ -1,4 +1,4 @@
-import type { LinkSurvey, SurveyedLink } from "@arctic/agent/client/portable";
+import type { LinkSurvey, SurveyedLink } from "@arctic/controlplane";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";

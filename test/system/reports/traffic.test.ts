@@ -1,4 +1,4 @@
-import type { FlowsView, TopView } from "@arctic/agent/client/portable";
+import type { FlowsView, TopView } from "@arctic/client/portable";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";

@@ -1,6 +1,6 @@
 /** Compares what the dashboard displays with what the CLI prints. Both ask the same peer. */
 import { fileURLToPath } from "node:url";
-import type { AccessMatrix, Overview } from "@arctic/agent/client";
+import type { AccessMatrix, Overview } from "@arctic/client";
 import { type Gateway, uplinkOf } from "../networks/model/layout.ts";
 import { AGENT_PORT, type Call, callsTo, type Sites } from "../networks/sites.ts";
 import type { Shown } from "./browser.ts";

@@ -1,5 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
-import { type Client, type ClientOptions, createClient } from "../../../packages/agent/src/api/client/index.ts";
+import { type Client, type ClientOptions, createClient } from "@arctic/client";
 import { asUser, baseEnvironment, programArguments } from "../base/programs.ts";
 import { until } from "./agents.ts";
 

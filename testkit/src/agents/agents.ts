@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type Bootstrapped, type Client, createClient } from "@arctic/client";
 import type { License } from "@arctic/core";
-import { type Bootstrapped, type Client, createClient } from "../../../packages/agent/src/api/client/index.ts";
 import { type Agent, type AgentConfig, type AgentParts, createAgent } from "../../../packages/agent/src/index.ts";
 import { pauseAfter } from "../base/poll.ts";
 import { PRIVATE_ADDRESS } from "./layout.ts";

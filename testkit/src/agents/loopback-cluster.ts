@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
+import type { Bootstrapped, Client } from "@arctic/client";
 import type { License } from "@arctic/core";
 import type { AgentParts } from "../../../packages/agent/src/agent.ts";
-import type { Bootstrapped, Client } from "../../../packages/agent/src/api/client/index.ts";
 import type { AgentConfig } from "../../../packages/agent/src/index.ts";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "./agents.ts";
 import { type Authority, createAuthority } from "./authority.ts";

@@ -1,9 +1,9 @@
 import { generateKeyPairSync } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Bootstrapped } from "@arctic/client";
 import { base64urlFromBytes, type OperatorKey, operatorKeyFrom, type PeerId } from "@arctic/core";
 import { type JWTHeaderParameters, SignJWT } from "jose";
-import type { Bootstrapped } from "../../../packages/agent/src/api/client/index.ts";
 import { crypto, newOperator } from "./records.ts";
 
 /** Overrides for a valid token. `undefined` omits a claim. */

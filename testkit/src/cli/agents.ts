@@ -3,7 +3,7 @@ import { createWriteStream, mkdirSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createClient, fetchTlsFingerprint } from "@arctic/agent/client";
+import { createClient, fetchTlsFingerprint } from "@arctic/client";
 import { until } from "../agents/agents.ts";
 import { isBehindNat, PRIVATE_ADDRESS } from "../agents/layout.ts";
 import { baseEnvironment, programArguments } from "../base/programs.ts";

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createClient } from "@arctic/agent/client";
-import { createBatch } from "@arctic/agent/client/portable";
+import { createClient } from "@arctic/client";
+import { createBatch } from "@arctic/client/internal";
 import type { LicenseTerms } from "@arctic/core";
 import type { AgentConfig } from "../../../packages/agent/src/index.ts";
 import { withCluster } from "../../../packages/cli/src/config/config.ts";

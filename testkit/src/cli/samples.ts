@@ -1,4 +1,4 @@
-import type { Peer, Service } from "@arctic/agent/client";
+import type { Peer, Service } from "@arctic/client";
 
 /** Returns a fixed peer id for tests. The same letter always yields the same id. */
 export function peerId(letter: string): Peer["id"] {
@@ -17,6 +17,9 @@ export function samplePeer(name: string, more: Partial<Peer> = {}): Peer {
     is_local: false,
     address: `${name}:8080`,
     addresses: [`${name}:8080`],
+    fixed_addresses: [`${name}:8080`],
+    faults: [],
+    problems: [],
     api_access: "full",
     state: "connected",
     has_dataplane: true,
@@ -38,6 +41,8 @@ export function sampleService(name: string, more: Partial<Service> = {}): Servic
     bandwidth_limit_mbps: 0,
     routes: [{ route_id: 1, priority: 0, dest_cidr: "10.9.0.0/16" }],
     created_at: "2026-01-01T00:00:00.000Z",
+    etag: '"1"',
+    approval: "approved",
     local_role: "entry",
     state: "active",
     ...more,

@@ -42,7 +42,6 @@ import { Driver, type StoreError } from "@arctic/core/host";
 import type { Clock } from "../base/host/clock.ts";
 import type { Log } from "../base/host/log.ts";
 import type { Transport } from "../base/transport/websocket-transport.ts";
-import { awaitsUpgrade, upgradedMetadata } from "../compat/old-decisions.ts";
 import { DeviceSync } from "../gateway/failover/device-sync.ts";
 import { GatewayKeys, keySourceOf } from "../gateway/failover/gateway-keys.ts";
 import type { DataplaneLink } from "../gateway/network/dataplane-link.ts";
@@ -50,6 +49,7 @@ import { DataplaneSync } from "../gateway/network/dataplane-sync.ts";
 import { deviceKeyOf } from "../gateway/network/device-files.ts";
 import { PeerAddresses } from "../gateway/network/peer-addresses.ts";
 import type { LocalMetadata, Snapshot, Store } from "../storage/store/store.ts";
+import { awaitsUpgrade, upgradedMetadata } from "../stored/peer-decisions.ts";
 import { logNotice } from "./log-notice.ts";
 import { MoveHold } from "./move-hold.ts";
 import { OwnRecordUpdater } from "./own-record.ts";
@@ -138,9 +138,9 @@ export class LocalPeer implements RecordView {
       clock: options.clock,
       log: options.log,
       onObserved: () => this.#notify({ type: "services_observed" }),
-      onIdentity: (identity, { reportsSite }) => {
+      onIdentity: (identity) => {
         const { service, announced } = this.devices;
-        this.#ownRecord.setDataplane({ ...identity, reportsSite, devices: service, deviceKeys: announced });
+        this.#ownRecord.setDataplane({ ...identity, devices: service, deviceKeys: announced });
       },
       twins: () => probesOfTwins(this),
       devices: this.devices,

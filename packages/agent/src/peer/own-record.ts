@@ -9,13 +9,13 @@ import {
   type PeerId,
   type Rejection,
 } from "@arctic/core";
-import { capabilitiesOf, type Policy } from "@arctic/core/access";
+import type { Policy } from "@arctic/core/access";
 import type { StoreError } from "@arctic/core/host";
+import { LEVEL_FIELDS } from "@arctic/core/internal";
 import type { DataplaneIdentity } from "@arctic/dataplane";
 import type { Clock } from "../base/host/clock.ts";
 import type { Log } from "../base/host/log.ts";
 import { AGENT_VERSION } from "../base/host/version.ts";
-import { featuresWith } from "../compat/features.ts";
 import type { KeysToAnnounce } from "../gateway/failover/gateway-keys.ts";
 import { withObservedHosts } from "../gateway/network/own-addresses.ts";
 import type { LocalMetadata } from "../storage/store/store.ts";
@@ -151,29 +151,27 @@ export interface HostDetails {
 }
 
 interface DataplaneDetails extends DataplaneIdentity {
-  readonly reportsSite?: boolean;
   readonly devices?: DeviceService | undefined;
-  /** `null` removes the field. `undefined` keeps it, because it may hold the last copy of a failover's key. */
-  readonly deviceKeys?: KeysToAnnounce | null | undefined;
+  /** `undefined` keeps the field, because it may hold the last copy of a failover's key. */
+  readonly deviceKeys?: KeysToAnnounce | undefined;
 }
 
 /** Returns the record's new body, or `undefined` if nothing has changed. Other fields stay as they are. */
 export function updatedPeerBody(current: PeerBody, details: HostDetails): PeerBody | undefined {
-  const reportsSite = details.dataplane?.reportsSite ?? capabilitiesOf(current).reportsSite;
   const deviceKeys = details.dataplane?.deviceKeys;
   const sealed = announcedKeysOf(current)?.sealed ?? {};
-  const next: PeerBody & { readonly features: readonly string[] } = {
+  const next: PeerBody = {
     ...current,
     addresses: [...details.addresses],
     fixed_addresses: details.fixedAddresses && [...details.fixedAddresses],
     tls_fingerprint: details.tlsFingerprint,
     is_metered: details.isMetered === true ? true : undefined,
     agent_version: AGENT_VERSION,
-    features: featuresWith(reportsSite),
+    ...LEVEL_FIELDS,
     ...(details.dataplane === undefined
       ? {}
       : { ...dataplaneFields(details.dataplane), devices: details.dataplane.devices }),
-    ...(deviceKeys === undefined ? {} : { device_keys: deviceKeys === null ? undefined : { sealed, ...deviceKeys } }),
+    ...(deviceKeys === undefined ? {} : { device_keys: { sealed, ...deviceKeys } }),
   };
   return isSameBody(current, next) ? undefined : next;
 }

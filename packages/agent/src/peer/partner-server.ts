@@ -7,7 +7,6 @@ import { gatewaysAhead } from "@arctic/controlplane/agent";
 import type { PeerId } from "@arctic/core";
 import type { Log } from "../base/host/log.ts";
 import { parsedCall } from "../base/transport/call-text.ts";
-import { capabilitiesOfDataplane } from "../compat/dataplane.ts";
 import { keySourceOf, settingsFor } from "../gateway/failover/gateway-keys.ts";
 import { type ServerSettings, serverSettingsSchema } from "../storage/store/store.ts";
 import type { LocalPeer } from "./local-peer.ts";
@@ -49,7 +48,7 @@ async function updateCopy(peer: LocalPeer): Promise<void> {
     if (peer.metadata.partner_server !== undefined && !peer.devices.isShared) store(undefined);
     return;
   }
-  if (!capabilitiesOfDataplane({ devices: peer.devices.report }).canImport) return;
+  if (!peer.devices.hasAnswered) return;
   const ownVersion = () => settingsFor(failover.public_key, peer.metadata)?.version ?? 0;
   for (const partner of gatewaysAhead(peer, failover, ownVersion()).filter((id) => id !== peer.identity.peerId)) {
     const outcome = await peer.call(partner, QUESTION);

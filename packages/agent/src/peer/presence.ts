@@ -3,11 +3,11 @@
  * this peer hears from other members. A peer that hears from none is probably cut off itself, and knows nothing.
  */
 
-import { twinsOf } from "@arctic/controlplane/agent";
+import { isDown, twinsOf } from "@arctic/controlplane/agent";
 import type { Millis, PeerId, PeerView } from "@arctic/core";
 import type { LocalPeer } from "./local-peer.ts";
 import { hasMeteredPath } from "./quiet-paths.ts";
-import { isDown, noteOwnerDown, stateReportOfPeer } from "./state-report.ts";
+import { noteOwnerDown, stateReportOfPeer } from "./state-report.ts";
 
 export interface Presence {
   /** True if at least two gateways of other sites exist, and neither an agent nor a data plane of them answers. */

@@ -1,10 +1,8 @@
-/** Reads what the members report about a peer: its own state report, and whether it is down. */
+/** Reads what the members report about themselves. */
 
 import { isDown, STATE_REPORT, type StateReport } from "@arctic/controlplane/agent";
 import { isTombstone, type PeerId, type PeerView } from "@arctic/core";
 import type { LocalPeer } from "./local-peer.ts";
-
-export { isDown };
 
 const NEXT_REPORT_MS = 15_000;
 

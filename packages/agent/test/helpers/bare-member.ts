@@ -1,3 +1,4 @@
+import type { Client } from "@arctic/client";
 import {
   base64urlFromBytes,
   type ClusterId,
@@ -16,7 +17,6 @@ import type { Authority } from "@arctic/testkit/agents/authority.ts";
 import type { TestMember } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { crypto, recordOf } from "@arctic/testkit/agents/records.ts";
 import { stolenPeerKey } from "@arctic/testkit/agents/tokens.ts";
-import type { Client } from "../../src/api/client/index.ts";
 import type { RelayedRequest } from "../../src/api/relaying/relay.ts";
 import { systemClock } from "../../src/base/host/clock.ts";
 import { type Transport, WebSocketTransport } from "../../src/base/transport/websocket-transport.ts";

@@ -1,4 +1,4 @@
-import { type Client, createClient } from "../../src/api/client/index.ts";
+import { type Client, createClient } from "@arctic/client";
 
 /** A call to a method of the API client. */
 export interface AgentCall {

@@ -1,9 +1,9 @@
 import { createServer, type IncomingHttpHeaders, request } from "node:http";
 import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
+import { type Client, createClient } from "@arctic/client";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Client, createClient } from "../../src/api/client/index.ts";
 import { type Clock, systemClock } from "../../src/base/host/clock.ts";
 
 describe("requests that alternate between three agents", () => {

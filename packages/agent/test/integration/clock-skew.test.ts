@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { type Bootstrapped, type Client, createClient } from "@arctic/client";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
-import { type Bootstrapped, type Client, createClient } from "../../src/api/client/index.ts";
 import { type Clock, systemClock } from "../../src/base/host/clock.ts";
 import { loneAgent } from "../helpers/lone-agent.ts";
 

@@ -1,8 +1,8 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Bootstrapped } from "@arctic/client";
 import { bootstrapped, clientOf, startTestAgent, testConfig } from "@arctic/testkit/agents/agents.ts";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import type { Bootstrapped } from "../../src/api/client/index.ts";
 import { loneAgent } from "../helpers/lone-agent.ts";
 
 describe("a copy of a running agent's state directory", () => {

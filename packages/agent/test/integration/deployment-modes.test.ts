@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
+import { createClient } from "@arctic/client";
 import { rfc3339FromMs } from "@arctic/core";
 import { clientOf, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster, type TestMember } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { createClient } from "../../src/api/client/index.ts";
 import { sendRaw } from "../helpers/network/raw-request.ts";
 
 describe("a cluster with a primary and a fallback", () => {

@@ -4,6 +4,7 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import type { Bootstrapped, Client } from "@arctic/client";
 import { createTlsIdentity } from "@arctic/dataplane";
 import { type AgentProcess, loopbackEnvironment, startAgentProcess } from "@arctic/testkit/agents/agent-process.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
@@ -17,7 +18,6 @@ import {
   upgradeRequest,
 } from "@arctic/testkit/agents/raw-socket.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import type { Bootstrapped, Client } from "../../src/api/client/index.ts";
 
 /** RFC 8446 section 5.1. */
 const TLS_ALERT = 0x15;

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { setTimeout as sleep } from "node:timers/promises";
+import { ApiError, type Client, ConnectionError } from "@arctic/client";
 import type { PeerId } from "@arctic/core";
 import {
   type AgentProcess,
@@ -14,7 +15,6 @@ import {
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterAll, expect, it } from "vitest";
-import { ApiError, type Client, ConnectionError } from "../../src/api/client/index.ts";
 
 /** Log events that indicate a bug, regardless of the injected fault. */
 const ALARMS = ["registry.equivocation", "identity.duplicate", "driver.input_failed", "api.failed", "storage.failed"];

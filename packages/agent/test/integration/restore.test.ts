@@ -2,6 +2,7 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, st
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import type { Bootstrapped, Conflict } from "@arctic/client";
 import {
   type AgentProcess,
   loopbackEnvironment,
@@ -11,7 +12,6 @@ import {
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import type { Bootstrapped, Conflict } from "../../src/api/client/index.ts";
 
 describe("a backup and its restore", () => {
   let directory = "";

@@ -1,4 +1,6 @@
 /** Tests shared tickets from a member's side: its API, and the gossip of a host that skips the API. */
+
+import type { Client } from "@arctic/client";
 import { readSharedTicket, type SharedTicket, sharedSecretOf } from "@arctic/client/internal";
 import {
   admitPeer,
@@ -13,7 +15,6 @@ import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { crypto, newIdentity } from "@arctic/testkit/agents/records.ts";
 import { afterEach, beforeEach, expect, it, onTestFinished } from "vitest";
-import type { Client } from "../../src/api/client/index.ts";
 import { systemClock } from "../../src/base/host/clock.ts";
 import { startBareMember } from "../helpers/bare-member.ts";
 
@@ -148,19 +149,21 @@ it("keeps a ticket ended if a recovery undoes its withdrawal", async () => {
   expect((await founder.listTickets()).tickets).toEqual([]);
 });
 
-it("creates no ticket while a member would not accept its hosts", async () => {
+it("a host from before 0.8 that joins is a failing problem, and carries no network", async () => {
   const identity = newIdentity();
   const { records, invited_by } = await redeem(await ticketFor(1), identity);
   const { driver } = await linked(identity, records);
   const { body } = driver.node.registry.get("peer", invited_by, invited_by) as LiveRecord;
-  const older = { ...body, name: "older", addresses: [], features: ["access", "revocations"] };
+  const older = { ...body, name: "older", addresses: [], level: null, features: ["access", "changes", "hosts"] };
   await until(
     "the member can write",
     () => !driver.feed({ type: "write", kind: "peer", id: identity.peerId, body: older }).rejection,
   );
   await until("the record arrives", async () => (await founder.allPeers()).some(({ name }) => name === "older"));
-  await expect(ticketFor(2)).rejects.toMatchObject({
-    code: "CONFLICT",
-    details: { outdated_peers: [{ name: "older" }] },
-  });
+  const network = await founder.putNetwork("older", { cidr: "10.7.0.0/24", peer_ids: [identity.peerId] });
+  expect(network.problem).toContain("upgrade it to 0.8 first");
+  const { problems } = await founder.getOverview();
+  expect(problems.filter(({ severity }) => severity === "failing")).toMatchObject([
+    { code: "peers_outdated", severity: "failing", text: expect.stringContaining("upgrade to 0.8 first") },
+  ]);
 });

@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Bootstrapped, Client } from "@arctic/client";
 import type { ServiceId } from "@arctic/core";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { Bootstrapped, Client } from "../../src/api/client/index.ts";
 
 describe("three agents on loopback", () => {
   let authority: Authority;

@@ -1,13 +1,13 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
+import type { Bootstrapped, Peer, Report, Service, Trace, TraceRequest } from "@arctic/client";
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { type Cluster, PROGRAMS, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { makeHosts, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import type { Bootstrapped, Peer, Report, Service, Trace, TraceRequest } from "../../src/api/client/index.ts";
 import type { AgentAnswer, AgentCall } from "../helpers/call-agent.ts";
 import { parseMetrics } from "../helpers/prometheus.ts";
 

@@ -1,6 +1,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ApiError, type Bootstrapped, type Client } from "@arctic/client";
+import { createDeviceKeys } from "@arctic/client/internal";
+import { prepareTicket } from "@arctic/client/portable";
 import { type AgentProcess, loopbackEnvironment, startAgentProcess } from "@arctic/testkit/agents/agent-process.ts";
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
@@ -11,8 +14,6 @@ import {
   startScriptedDataplane,
 } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { ApiError, type Bootstrapped, type Client } from "../../src/api/client/index.ts";
-import { createDeviceKeys, prepareTicket } from "../../src/api/client/portable/index.ts";
 import { createSmallDisk, type SmallDisk } from "../helpers/small-disk.ts";
 
 describeSystem("an agent whose disk is full", ["namespaces"], () => {

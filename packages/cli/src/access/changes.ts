@@ -1,9 +1,8 @@
 /** Changes to networks and rules that several commands share. */
-import type { Client, Network, Rule, RuleInput } from "@arctic/client";
+import type { Client, Network } from "@arctic/client";
 import { forbiddenRangeText } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import { Access, isMappable, MOST, readName } from "@arctic/core/access";
-import { explainNoBypass } from "../compat/old-agents.ts";
 import { EXIT, Failure, usageFailure, valueFrom } from "../host/failure.ts";
 import { freeName, nameFrom, networkFieldsFrom } from "./flags.ts";
 
@@ -27,17 +26,6 @@ export function pickNamed<T extends { readonly name: string }>(
 /** Like {@link pickNamed}, but the text may also be the addresses by which other sites know the network. */
 export function pickNetwork(all: readonly Network[], text: string): Network {
   return all.find(({ cidr, as = cidr }) => as === text) ?? pickNamed("network", all, text);
-}
-
-/**
- * Calls the client's `putRule`. Throws an explanatory Failure if the agent is too old for rules that bypass the proxy.
- */
-export async function putRule(client: Client, name: string, rule: RuleInput): Promise<Rule> {
-  try {
-    return await client.putRule(name, rule);
-  } catch (error) {
-    return explainNoBypass(error, rule);
-  }
 }
 
 export interface SiteFlags {

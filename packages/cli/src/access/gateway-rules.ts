@@ -4,16 +4,14 @@ import { dnsNameOf } from "@arctic/controlplane";
 import { gatewaySelector, withNames } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS, selectorOfFormer, selectorOfPeer } from "@arctic/core/internal";
 import { say } from "../view/output.ts";
-import { unlessUnavailable } from "./observe.ts";
+import { unlessForbidden } from "./observe.ts";
 
 /** Call it when the heir has the old gateway's name. It can be repeated. */
 export async function moveRulesToHeir(client: Client, oldId: PeerId, name: string): Promise<void> {
   const label = dnsNameOf(name);
   const former = [selectorOfPeer(oldId), selectorOfFormer(label)];
   const names = new Map(former.map((selector) => [selector, gatewaySelector(label)]));
-  const rules = ((await unlessUnavailable(client.allRules())) ?? []).filter(({ to }) =>
-    to.some((one) => names.has(one)),
-  );
+  const rules = ((await unlessForbidden(client.allRules())) ?? []).filter(({ to }) => to.some((one) => names.has(one)));
   if (rules.length === 0) return;
   const changes = rules.map(
     (rule): PolicyChange => ({

@@ -15,7 +15,6 @@ import {
 } from "@arctic/client";
 import type { PolicyLists } from "@arctic/controlplane";
 import { blocksOf, type State, stateOf } from "@arctic/controlplane";
-import { takesChangeSets, takesRenames } from "../compat/single-changes.ts";
 
 export interface ObservedAccess extends PolicyLists {
   readonly networks: readonly Network[];
@@ -31,52 +30,48 @@ export interface ObservedAccess extends PolicyLists {
   readonly memberNames?: ReadonlyMap<string, string>;
   readonly status?: AccessStatus;
   readonly requiresApproval: boolean;
-  readonly takesChangeSets?: boolean;
-  readonly takesRenames?: boolean;
 }
 
-/** Returns `undefined` if the agent knows no networks, or the credential may not read them. */
+/** Returns `undefined` if the credential may not read the policy. */
 export function observeAccess(client: Client): Promise<ObservedAccess | undefined> {
-  return unlessUnavailable(readPolicy(client));
+  return unlessForbidden(readPolicy(client));
 }
 
-/** Reads every resource. A list is empty if the agent is too old for it. */
+/** Reads every resource. */
 export async function readPolicy(client: Client) {
   // The revision is read first, so that the lists are at least as recent.
   const status = await client.getAccess();
   const [networks, rules, devices, failovers, servers, domains] = await Promise.all([
     client.allNetworks(),
     client.allRules(),
-    unlessUnavailable(client.allDevicesWithEnrolled()),
+    client.allDevicesWithEnrolled(),
     client.allFailovers(),
     client.allServers(),
     client.allDomains(),
   ]);
   const [revokedKeys, page, deviceDefaults, clusterDomain, signIn, people] = await Promise.all([
     client.allRevokedKeys(),
-    unlessUnavailable(client.listDevices({ limit: 1 })),
-    unlessUnavailable(client.getDeviceDefaults()),
-    unlessUnavailable(client.getClusterDomain()),
+    client.listDevices({ limit: 1 }),
+    client.getDeviceDefaults(),
+    client.getClusterDomain(),
     status.delegated_groups && client.getSignIn(),
-    unlessUnavailable(client.allPeople()),
+    unlessForbidden(client.allPeople()),
   ]);
   return {
     networks,
     rules,
-    devices: devices ?? [],
+    devices,
     failovers,
     servers,
     domains,
     revokedKeys,
-    deviceRange: page?.is_range_set ? page.range : undefined,
+    deviceRange: page.is_range_set ? page.range : undefined,
     deviceDefaults,
     clusterDomain,
     delegation: signIn?.delegation,
     blocks: blocksOf(people ?? []),
     status,
     requiresApproval: status.requires_approval,
-    takesChangeSets: takesChangeSets(status),
-    takesRenames: takesRenames(status),
   } satisfies ObservedAccess & Record<Exclude<keyof PolicyLists, "suspensions">, unknown>;
 }
 
@@ -84,13 +79,13 @@ export function observedState(observed: Omit<ObservedAccess, "requiresApproval">
   return stateOf(observed ?? {}, observed?.status);
 }
 
-/** Returns the reply, or `undefined` if the agent is too old for the request or the caller lacks the required scope. */
-export async function unlessUnavailable<T>(reply: Promise<T>, onForbidden?: () => void): Promise<T | undefined> {
+/** Returns the reply, or `undefined` if the caller lacks the required scope. */
+export async function unlessForbidden<T>(reply: Promise<T>, onForbidden?: () => void): Promise<T | undefined> {
   try {
     return await reply;
   } catch (error) {
-    if (error instanceof ApiError && error.code === "FORBIDDEN") onForbidden?.();
-    if (error instanceof ApiError && (error.code === "NOT_FOUND" || error.code === "FORBIDDEN")) return undefined;
-    throw error;
+    if (!(error instanceof ApiError && error.code === "FORBIDDEN")) throw error;
+    onForbidden?.();
+    return undefined;
   }
 }

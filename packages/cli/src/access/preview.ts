@@ -1,12 +1,10 @@
 /** Tells the operator what a change will do, before any command makes it. */
 
 import type { ChangeEffects, Client, PolicyChange } from "@arctic/client";
-import { isUnknownRoute } from "@arctic/client/portable";
-import { apply, effects, effectWarnings, resourceOf, stepsOfChanges } from "@arctic/controlplane";
+import { effectWarnings, resourceOf } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { oneLine } from "../view/table.ts";
-import { observeAccess, observedState } from "./observe.ts";
 
 const SHOWN = 10;
 const SHOWN_IN_PLAN = 50;
@@ -18,17 +16,9 @@ export const dryRunFlags = {
   "dry-run": Flags.boolean({ summary: "Show what the change would do, without applying it." }),
 };
 
-/**
- * Lets the agent check the changes, and returns their effects. If the agent returns none, the planner runs here, and
- * knows nothing about people and files. Throws the agent's refusal.
- */
+/** Lets the agent check the changes, and returns their effects. Throws the agent's refusal. */
 export async function effectsOf(client: Client, changes: readonly PolicyChange[]): Promise<ChangeEffects> {
-  const outcome = await client.checkChanges(changes, { joining: [FUTURE_PEER] }).catch((error: unknown) => {
-    if (!isUnknownRoute(error)) throw error;
-  });
-  if (outcome?.effects !== undefined) return outcome.effects;
-  const before = observedState(await observeAccess(client));
-  return effects(before, apply(before, stepsOfChanges(before, changes)), { now: Date.now() });
+  return (await client.checkChanges(changes, { joining: [FUTURE_PEER] })).effects;
 }
 
 /** The effects of a single command. */
@@ -61,9 +51,9 @@ export function planEffectLines(all: ChangeEffects): string[] {
 /** Whether the changes cut access that they do not name. A rule names its access, and a deletion or a lock names its item. */
 export function cutsUnnamed(
   changes: readonly PolicyChange[],
-  { closes, locked_out, refusing_gateways, rerouted = [] }: ChangeEffects,
+  { closes, locked_out, rerouted = [] }: ChangeEffects,
 ): boolean {
   const namesItsCut = ({ type, value }: PolicyChange) => type === "rule" || value === null || resourceOf(type)?.isLock;
   if (rerouted.some(({ is_cut }) => is_cut)) return true;
-  return refusing_gateways.length > 0 || (closes.length + locked_out.length > 0 && !changes.every(namesItsCut));
+  return closes.length + locked_out.length > 0 && !changes.every(namesItsCut);
 }

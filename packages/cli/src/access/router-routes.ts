@@ -4,7 +4,7 @@ import type { Client, Network } from "@arctic/client";
 import { accessIn, DEVICE_RANGE, masqueradeOffer, routerDestinations } from "@arctic/controlplane";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
-import { observeAccess, observedState, unlessUnavailable } from "./observe.ts";
+import { observeAccess, observedState, unlessForbidden } from "./observe.ts";
 
 interface RouterRoute {
   readonly cidr: string;
@@ -19,7 +19,7 @@ export async function routerRoutesOf(
   if (via === undefined) return undefined;
   const [observed, devices] = await Promise.all([
     observeAccess(client),
-    unlessUnavailable(client.listDevices({ limit: 1 })),
+    unlessForbidden(client.listDevices({ limit: 1 })),
   ]);
   const destinations = routerDestinations(name, accessIn(observedState(observed), Date.now()));
   return destinations.map((cidr) => ({ cidr: cidr === DEVICE_RANGE ? (devices?.range ?? cidr) : cidr, via }));

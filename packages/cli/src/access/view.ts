@@ -97,7 +97,7 @@ export function warnOfProblems(rules: readonly Rule[]): void {
     if (problem !== undefined) say(oneLine(`Warning: the rule ${name}: ${problem}`));
 }
 
-/** Warns about peers that are too old to apply changes to networks, rules or approvals. */
+/** Warns about peers that are too old to enforce a change. */
 export async function warnOfOutdated(client: Client): Promise<void> {
   const peers = (await client.getAccess()).outdated_peers.map(({ name }) => name).join(", ");
   if (peers !== "") say(`Warning: ${CATALOG.peers_outdated.text({ peers })}`);

@@ -1,6 +1,6 @@
 import type { Client, Report } from "@arctic/client";
 import * as Flags from "@oclif/core/flags";
-import { unlessUnavailable } from "../access/observe.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import { askMembers, type MemberReply } from "../diagnosis/ask-members.ts";
 import { redact } from "../diagnosis/redact.ts";
 import { writeNew } from "../host/files.ts";
@@ -25,8 +25,8 @@ export default class Bugreport extends ClusterCommand {
     const peers = flags.only === undefined ? all : [pickPeer(all, flags.only)];
     const answers = await askMembers(client, peers, sectionsFrom);
     const [servers = [], domains = []] = await Promise.all([
-      unlessUnavailable(client.allServers()),
-      unlessUnavailable(client.allDomains()),
+      unlessForbidden(client.allServers()),
+      unlessForbidden(client.allDomains()),
     ]);
     const names = [...servers, ...domains].map((item) => JSON.stringify(item));
     const text = reportText(this.config.version, answers, [

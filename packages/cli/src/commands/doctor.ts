@@ -1,5 +1,4 @@
 import type { Device, Network } from "@arctic/client";
-import { capabilitiesOfPeer } from "@arctic/client/portable";
 import { type ClusterProblem, onlyBareAddress, problemsOf, shortNames } from "@arctic/controlplane";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
@@ -22,10 +21,8 @@ export default class Doctor extends ClusterCommand {
     const { flags } = await this.parse(Doctor);
     const { client } = await this.connect(flags);
     const { missing, ...cluster } = await readCluster(client);
-    // A peer that publishes its faults need not run a host check now.
-    const answers = await askMembers(client, cluster.peers, (member, peer) =>
-      member.getReport(capabilitiesOfPeer(peer).reportsFaultCodes ? "state" : "host"),
-    );
+    // Each peer publishes its faults, so it need not run a host check now.
+    const answers = await askMembers(client, cluster.peers, (member) => member.getReport("state"));
     const reports = answers.flatMap((answer) => (answer.type === "answer" ? answer.value : []));
     const problems = problemsOf({ ...cluster, reports, silent: answers.filter((answer) => answer.type === "silent") });
     const diagnoses = problems.map((one) => ({

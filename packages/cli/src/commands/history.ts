@@ -3,7 +3,7 @@ import { entriesOf, type HistoryEntry } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { conflictLines } from "../access/conflicts.ts";
-import { unlessUnavailable } from "../access/observe.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import { sinceFlag } from "../flags/time-flag.ts";
 import { readHistoryWithEnrolments } from "../history/configuration.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
@@ -70,7 +70,7 @@ export default class History extends ClusterCommand {
         const author = all.find(({ by }) => by === changed_by)?.by_name ?? changed_by;
         return Date.parse(changed_at) >= from && matches(flags.by, changed_by, author);
       });
-    const conflicts = ((await unlessUnavailable(client.allConflicts())) ?? []).filter(isWantedConflict);
+    const conflicts = ((await unlessForbidden(client.allConflicts())) ?? []).filter(isWantedConflict);
     this.print(flags, { changes, since, gaps, conflicts }, () => {
       const listed =
         changes.length === 0

@@ -2,7 +2,7 @@ import { ApiError } from "@arctic/client";
 import { clientSecretOf, proofOf } from "@arctic/client/portable";
 import { base64urlFromBytes } from "@arctic/core";
 import * as Args from "@oclif/core/args";
-import { unlessUnavailable } from "../access/observe.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import { configPathOf, readConfig, requireWritable } from "../config/config-file.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { readText } from "../host/files.ts";
@@ -59,7 +59,7 @@ export default class Login extends ClusterCommand {
     saveClient({ configPath }, entry, { client_id, client_secret: clientSecretOf(secret, redeemed.key_half) });
 
     const session = await this.connect({ ...flags, url: undefined });
-    const members = await unlessUnavailable(session.client.allPeers());
+    const members = await unlessForbidden(session.client.allPeers());
     if (members !== undefined) savePeers(session, members);
     this.print(flags, { client_id, name, cluster_id }, () =>
       oneLine(`Logged in to ${redeemed.peer_name}'s cluster as ${name}. The secret is in ${configPath}.`),

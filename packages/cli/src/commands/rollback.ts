@@ -16,7 +16,6 @@ import {
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { effectLines, effectsOf, planEffectLines } from "../access/preview.ts";
-import { hiddenNamesWarnings } from "../compat/old-agents.ts";
 import { warn } from "../devices/warnings.ts";
 import { instantFlag } from "../flags/time-flag.ts";
 import { historyReader, readConfiguration, readHistory } from "../history/configuration.ts";
@@ -65,7 +64,6 @@ export default class Rollback extends ClusterCommand {
     const { changes, target } = undone;
     const revokedKeys = await client.allRevokedKeys();
     const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target });
-    warn(hiddenNamesWarnings(peers));
     const details = detailsOf(steps, present);
     const effects = await effectsOf(client, changesOf(steps)).catch((error: unknown) => {
       if (!(error instanceof ApiError)) throw error;

@@ -15,13 +15,13 @@ import {
   entryFor,
   gatewayFor,
   stepsOf,
-  traceToName,
+  traceBothEnds,
 } from "@arctic/controlplane";
 import type { PeerId, ServiceId } from "@arctic/core";
 import { networksOfDevice, readAddressOrName } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { unlessUnavailable } from "../access/observe.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import {
   type Target,
@@ -80,8 +80,8 @@ export default class Trace extends ClusterCommand {
     const { client } = session;
     const [peers, devices = [], networks = []] = await Promise.all([
       client.allPeers(),
-      unlessUnavailable(client.allDevicesWithEnrolled()),
-      unlessUnavailable(client.allNetworks()),
+      unlessForbidden(client.allDevicesWithEnrolled()),
+      unlessForbidden(client.allNetworks()),
     ]);
     const tracer = tracerOf(client, peers);
     const sampled = withSampleHosts(withAddresses(typed, devices, peers), networks, peers);
@@ -103,7 +103,7 @@ export default class Trace extends ClusterCommand {
     };
     const trace: TraceReply = entry.is_down
       ? { source: request.source, hops: [deadGatewayHop(entry)] }
-      : await traceToName(tracer, entry, request).catch((error: unknown) => {
+      : await traceBothEnds(tracer, entry.id, request).catch((error: unknown) => {
           // Report a usage error, because exit code 1 would mean that the connection fails.
           const isBadName =
             error instanceof ApiError && error.code === "INVALID_REQUEST" && isIP(request.destination) === 0;
@@ -136,7 +136,7 @@ async function withNamedClient(
   if (source.type !== "name" || !readAddressOrName(source.name).ok) return target;
   const live = peers.filter((peer) => !isEnded(peer));
   if (peers.some(({ id }) => id === source.name) || withName(live, source.name).length > 0) return target;
-  const [address, ...others] = await clientAddresses(tracer, source.name, request.destination);
+  const [address, ...others] = await clientAddresses(tracer.addressesOf, source.name, request.destination);
   if (address === undefined) return target;
   if (others.length > 0)
     say(`${source.name} also has ${others.join(", ")}. arctic access check covers all its addresses.`);
@@ -181,8 +181,7 @@ async function entryPeer(
 function tracerOf(client: Client, peers: readonly Peer[]) {
   return {
     trace: (peer: PeerId, request: TraceRequest) => client.viaPeer(peer).trace(request),
-    addressesOf: (name: string, peer?: PeerId) =>
-      unlessUnavailable((peer === undefined ? client : client.viaPeer(peer)).getAddresses(name)),
+    addressesOf: (name: string) => unlessForbidden(client.getAddresses(name)),
     exitOf: async (service: ServiceId) => {
       const { target_peer_id: id } = await client.getService(service);
       return peers.find((peer) => peer.id === id) ?? { id, name: id };

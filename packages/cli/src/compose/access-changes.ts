@@ -5,7 +5,6 @@ import { changesOf, groupsIn, type Step, withPeersMapped } from "@arctic/control
 import type { PeerId } from "@arctic/core";
 import { isId } from "@arctic/core";
 import { observedState } from "../access/observe.ts";
-import { namesUnknownTo, requireNoExpiry } from "../compat/unknown-fields.ts";
 import { Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import type { SessionFlags } from "../session/session.ts";
@@ -26,12 +25,7 @@ export function withPeerIds({ step }: AccessStep, idOf: (peer: string) => PeerId
 /** Returns the plan with the changes that it undoes, and all its effects. Throws a Failure if the agent would refuse the plan. */
 export async function checkedPlan({ compose, hub, observed, plan }: Prepared): Promise<Plan> {
   const steps = plan.steps.filter(isAccessStep);
-  if (hub !== undefined && observed.access?.takesChangeSets === false) {
-    requireNoExpiry(compose.access ?? [], hub.name);
-    if (steps.some(({ step }) => ["server", "domain", "cluster_domain"].includes(step.type)))
-      throw namesUnknownTo(hub.name);
-  }
-  if (hub === undefined || observed.access?.takesChangeSets !== true || steps.length === 0) return plan;
+  if (hub === undefined || observed.access === undefined || steps.length === 0) return plan;
   const idByName = new Map<string, PeerId>();
   const joining: PeerId[] = [];
   for (const [at, { name }] of compose.peers.entries()) {
@@ -42,10 +36,10 @@ export async function checkedPlan({ compose, hub, observed, plan }: Prepared): P
     idByName.set(name, id);
   }
   const changes = changesOf(steps.map((step) => withPeerIds(step, (name) => idByName.get(name) as PeerId)));
-  const revision = observed.access.status?.revision && compose.revision;
+  const { revision } = compose;
   const { undoes, effects } = await hub.client.checkChanges(changes, { joining, revision }).catch(refused);
   // The agent cuts long lists off, and the plan has the whole access.
-  const { opens, closes } = effects === undefined || effects.is_truncated ? plan.access : effects;
+  const { opens, closes } = effects.is_truncated ? plan.access : effects;
   return { ...plan, undoes, access: { ...plan.access, ...effects, opens, closes } };
 }
 

@@ -1,10 +1,7 @@
 import { ApiError, type Client, ConnectionError, type Peer, type Service } from "@arctic/client";
-import { titleOf } from "@arctic/controlplane";
+import { changesOf, titleOf } from "@arctic/controlplane";
 import type { License } from "@arctic/core";
-import { SUSPENDED_EXPIRY } from "@arctic/core/access";
-import { applyTogether } from "../access/change-set.ts";
 import { observeAccess } from "../access/observe.ts";
-import { asOldAgentSees } from "../compat/unknown-fields.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost, explainOwnLicense } from "../session/bootstrap.ts";
 import { failureFromClient } from "../session/client-failure.ts";
@@ -114,7 +111,8 @@ class PlanRunner {
   async #applyAccess(steps: readonly AccessStep[]): Promise<void> {
     if (steps.length === 0) return;
     const resolved = steps.map((step) => ({ ...step, step: withPeerIds(step, (name) => this.#idOf(name)) }));
-    await applyTogether(this.#requireHub().client, resolved, (group, send) => this.#attempt(group, send));
+    const { client } = this.#requireHub();
+    await this.#attempt(resolved, () => client.applyChanges(changesOf(resolved.map(({ step }) => step))));
   }
 
   /** Sends the request for one step, or for the steps of a change set. */
@@ -162,7 +160,7 @@ class PlanRunner {
         const client = await this.#ownerClient(step.service.source_peer);
         await client
           .ifMatch(step.current.etag)
-          .updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer), step.current));
+          .updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
         return;
       }
       case "delete_service": {
@@ -282,8 +280,6 @@ class PlanRunner {
           this.#unchecked.add(name);
           return [];
         }
-        // The hub may be too old to forward a request to a member that it cannot dial.
-        if (isUnreachable(error) && peer.state === "unreachable") this.#down.add(name);
         if (error instanceof ConnectionError || error instanceof ApiError) return [`${name}: ${error.message}`];
         throw error;
       }
@@ -299,11 +295,8 @@ class PlanRunner {
     const observed = made.size === 0 ? undefined : await observeAccess(client);
     if (observed === undefined) return [];
     const { compose } = this.#prepared;
-    const wanted = observed.takesChangeSets ? compose : asOldAgentSees(compose);
-    const { steps } = planAccess(wanted, observed, (name) => this.#idByName.get(name), this.#options.isPruning);
-    // A peer that stores no suspensions cannot show the expiry of a suspended device.
-    const isShown = ({ step }: AccessStep) => step.present?.settings.expires_at !== SUSPENDED_EXPIRY;
-    return steps.filter((step) => made.has(titleIn(step)) && isShown(step));
+    const { steps } = planAccess(compose, observed, (name) => this.#idByName.get(name), this.#options.isPruning);
+    return steps.filter((step) => made.has(titleIn(step)));
   }
 
   /** Returns the steps that are still needed to make these services match the file. */

@@ -2,7 +2,6 @@ import type { CreateService, Peer, RouteInput, Service, UndoneChange, UpdatePeer
 import { peerGrants, peersIn, serviceGrants } from "@arctic/controlplane";
 import { hostPortReader } from "@arctic/core/readers";
 import type { ObservedAccess } from "../access/observe.ts";
-import { noInterfaceParent } from "../compat/old-agents.ts";
 import { type AccessPlan, type AccessStep, planAccess } from "./policy/plan.ts";
 import { type Compose, type ComposePeer, type ComposeService, serviceFields } from "./schema.ts";
 
@@ -177,17 +176,13 @@ export function serviceBody(
 }
 
 /** The request that makes an existing service match the file. */
-export function serviceChange(
-  service: ComposeService,
-  target: Service["target_peer_id"],
-  current?: Service,
-): UpdateService {
+export function serviceChange(service: ComposeService, target: Service["target_peer_id"]): UpdateService {
   return {
     ...serviceFields(service),
     target_peer_id: target,
     desired_ipv4_cidr: service.interface?.ipv4 ?? null,
     desired_ipv6_cidr: service.interface?.ipv6 ?? null,
-    interface_parent: service.interface?.parent ?? noInterfaceParent(current),
+    interface_parent: service.interface?.parent ?? null,
   };
 }
 

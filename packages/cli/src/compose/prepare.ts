@@ -12,8 +12,6 @@ import {
 } from "@arctic/client";
 import { isAgent } from "@arctic/controlplane";
 import { observeAccess } from "../access/observe.ts";
-import { takesChangeSets } from "../compat/single-changes.ts";
-import { withoutDescriptions } from "../compat/unknown-fields.ts";
 import { endpointsOf, fingerprintsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { CredentialStore } from "../config/credential-store.ts";
@@ -63,8 +61,7 @@ export async function prepare(
     named ? [named] : await hubsOf(compose, probes, access),
   );
   const observed = options.isIgnoringUnreachable ? withDownSkipped(seen, probes) : seen;
-  const wanted = observed.access?.takesChangeSets === false ? withoutDescriptions(compose) : compose;
-  const plan = composePlan(wanted, observed, { isPruning: options.isPruning });
+  const plan = composePlan(compose, observed, { isPruning: options.isPruning });
   if (plan.unreachable.length > 0 && !options.isIgnoringUnreachable) throw unreachable(plan);
   if (plan.unreachable.length === compose.peers.length) throw unreachable(plan);
   if (named !== undefined) requireMember(observed, named);
@@ -75,7 +72,7 @@ export async function prepare(
   await warnOfTakeovers(plan, probes, access);
   // A recovery token or an access token cannot be relayed, so its caller still dials the members that answer.
   const isRelayed = named?.auth.type === "credentials";
-  return { compose: wanted, probes: isRelayed ? withMembersSilent(probes, observed) : probes, hub, observed, plan };
+  return { compose, probes: isRelayed ? withMembersSilent(probes, observed) : probes, hub, observed, plan };
 }
 
 /** Marks the members that are down as unreachable, so that the plan also skips their networks and devices. */
@@ -249,12 +246,7 @@ async function observeByFirst(
 ): Promise<Pick<Prepared, "hub" | "observed">> {
   const sameCluster = others.filter(({ cluster }) => cluster?.cluster_id === hub?.cluster?.cluster_id);
   try {
-    const observed = await observe(compose, probes, hub);
-    const candidates = observed.access?.takesChangeSets === false && hub?.cluster !== undefined ? sameCluster : [];
-    for (const other of candidates)
-      if (await other.client.getAccess().then(takesChangeSets, () => false))
-        return { hub: other, observed: await observe(compose, probes, other) };
-    return { hub, observed };
+    return { hub, observed: await observe(compose, probes, hub) };
   } catch (error) {
     if (error instanceof ApiError && error.code === "API_INTERNAL_ONLY" && sameCluster.length > 0)
       return observeByFirst(compose, probes, sameCluster);

@@ -3,7 +3,6 @@
 import type { Client, Device, DeviceInput, PolicyChange } from "@arctic/client";
 import { deviceRenaming } from "@arctic/controlplane";
 import { pickNamed } from "../access/changes.ts";
-import { requireRenamable } from "../compat/old-device-edits.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { oneLine } from "../view/table.ts";
 
@@ -29,7 +28,5 @@ export async function renamingOf(
   name: string,
   value: DeviceInput,
 ): Promise<PolicyChange[]> {
-  const [status, rules] = await Promise.all([client.getAccess(), client.allRules()]);
-  requireRenamable(status, rules, name);
-  return deviceRenaming(rules, before, name, value);
+  return deviceRenaming(await client.allRules(), before, name, value);
 }

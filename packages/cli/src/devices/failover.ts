@@ -2,7 +2,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client, Failover, Peer, PolicyChange } from "@arctic/client";
 import { failoverOf, readName } from "@arctic/core/access";
-import { explainNoFailover, failoverWarnings } from "../compat/old-agents.ts";
 import { pickPeer } from "../session/pick.ts";
 import { say } from "../view/output.ts";
 import { oneLine, table } from "../view/table.ts";
@@ -32,15 +31,13 @@ export async function shareKey(
   const { before, added, name, peer_ids } = failoverFor(gateways, await client.allFailovers(), peers);
   if (before !== undefined && added.length === 0) return before;
   const writer = before === undefined ? client.ifNew() : client.ifMatch(before.etag);
-  const signed = await writer.putFailover(name, { peer_ids }, { force }).catch(explainNoFailover);
+  const signed = await writer.putFailover(name, { peer_ids }, { force });
   const failover = await withKeyDelivered(client, signed);
   const recipients = added.filter((id) => id !== failover.key_owner_id);
-  const access = await client.getAccess();
   const lines = [
     `${namesOf(peer_ids, peers)} serve each other's devices. For that, the private key for devices goes to ${namesOf(recipients, peers)}, encrypted.`,
     "A device fails over only if its endpoint is an address that moves between these gateways.",
     ...failover.without_key.map(({ reason }) => `Warning: ${reason}.`),
-    ...failoverWarnings(access),
   ];
   for (const line of lines) say(oneLine(line));
   return failover;

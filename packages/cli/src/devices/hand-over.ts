@@ -3,7 +3,6 @@ import { existsSync, rmSync } from "node:fs";
 import { basename } from "node:path";
 import type { DeviceWithTunnel } from "@arctic/client";
 import { deviceFile, deviceFileName, isUsableFileName, reachText } from "@arctic/controlplane";
-import { checksFileOf } from "../compat/old-agents.ts";
 import { environmentOf } from "../host/environment.ts";
 import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
 import { replacePrivate, writeNew } from "../host/files.ts";
@@ -99,7 +98,7 @@ function pathOnDevice(name: string, out: string): string {
  * warning.
  */
 async function recordAndCheck({ name, record }: Delivery, device: DeviceWithTunnel): Promise<void> {
-  if (record === undefined || !checksFileOf(device)) return;
+  if (record === undefined || device.tunnel === undefined) return;
   warn(device.file_status?.warnings.map(({ message }) => message) ?? []);
   await record(device).catch((error: unknown) =>
     warn([

@@ -1,8 +1,7 @@
 /** Handles the devices that are affected when a credential is revoked. */
 import type { Client, Device, RevokedKey } from "@arctic/client";
 import { wireguardKeyText } from "@arctic/controlplane";
-import { unlessUnavailable } from "../access/observe.ts";
-import { keyAuthorsOf } from "../compat/old-agents.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import { messageOf } from "../host/failure.ts";
 import { awaitRemoval } from "../session/write-outcome.ts";
 import { gatewayWarnings, ruleWarnings, warn } from "./warnings.ts";
@@ -14,13 +13,13 @@ export interface DeviceState {
 
 /** Returns `undefined` if the caller may not read devices. */
 export async function readDeviceState(client: Client): Promise<DeviceState | undefined> {
-  const devices = await unlessUnavailable(client.allDevices());
+  const devices = await unlessForbidden(client.allDevices());
   return devices && { devices, revokedKeys: await client.allRevokedKeys() };
 }
 
 /** Returns the devices that one of the credentials added or last re-keyed. */
 export function devicesOf(clientIds: readonly string[], devices: readonly Device[]): Device[] {
-  return devices.filter((device) => keyAuthorsOf(device).some((id) => clientIds.includes(id)));
+  return devices.filter(({ added_by, key_set_by }) => clientIds.includes(added_by) || clientIds.includes(key_set_by));
 }
 
 /** Deletes the devices, and returns those that it could not delete. One failure does not stop the other deletions. */

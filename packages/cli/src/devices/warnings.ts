@@ -1,8 +1,7 @@
 /** Warnings for commands that revoke or reinstate a device's key. */
-import type { AccessStatus, Client, Device, Peer, RevokedKey, Rule } from "@arctic/client";
+import type { Client, Device, RevokedKey, Rule } from "@arctic/client";
 import { failoverOf, networksOfDevice, selectorsInside } from "@arctic/core/access";
-import { unlessUnavailable } from "../access/observe.ts";
-import { revocationWarnings } from "../compat/old-agents.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 
@@ -33,35 +32,17 @@ export function ruleWarnings(device: Device, rules: readonly Rule[]): string[] {
  */
 export async function gatewayWarnings(client: Client, devices: readonly Device[]): Promise<string[]> {
   if (devices.length === 0) return [];
-  const [peers, access, failovers] = await Promise.all([
+  const [peers, failovers] = await Promise.all([
     client.allPeers().catch(() => []),
-    client.getAccess().catch(() => undefined),
     client.allFailovers().catch(() => []),
   ]);
-  const gateways = devices.flatMap(({ peer_id }) => failoverOf(failovers, peer_id)?.peer_ids ?? peer_id);
-  return enforcementWarnings(
-    gateways.map((peer_id) => ({ peer_id })),
-    peers,
-    access,
-  );
-}
-
-/** Builds the warnings for {@link gatewayWarnings}. */
-export function enforcementWarnings(
-  devices: readonly Pick<Device, "peer_id">[],
-  peers: readonly Pick<Peer, "id" | "name" | "is_down" | "is_unknown" | "is_local">[],
-  access: Pick<AccessStatus, "peers_without_revocations"> | undefined,
-): string[] {
-  const warnings = peers
-    .filter(({ id, is_down, is_unknown }) => (is_down || is_unknown) && devices.some(({ peer_id }) => peer_id === id))
+  const gateways = new Set(devices.flatMap(({ peer_id }) => failoverOf(failovers, peer_id)?.peer_ids ?? peer_id));
+  return peers
+    .filter(({ id, is_down, is_unknown }) => (is_down || is_unknown) && gateways.has(id))
     .map(
       ({ name, is_down }) =>
         `the gateway ${name} is ${is_down ? "down" : "out of reach"}, and locks the key out only when it receives this change.`,
     );
-  if (access === undefined)
-    return [...warnings, "cannot tell whether all gateways enforce revocations: see arctic status."];
-  // An edit can also move the device to another gateway, so every outdated peer matters.
-  return [...warnings, ...revocationWarnings(access, peers)];
 }
 
 /** Warns that a revoked key works again, and says when and by whom it was revoked. */
@@ -75,7 +56,7 @@ export function warnIfReinstated(name: string, reinstated: RevokedKey | undefine
 
 /** Warns if people's devices do not follow a new device range. The delegation has a range of its own. */
 export async function warnOfOtherRange(client: Client, range: string): Promise<void> {
-  const { delegation } = (await unlessUnavailable(client.getSignIn())) ?? {};
+  const { delegation } = (await unlessForbidden(client.getSignIn())) ?? {};
   if (delegation === undefined || delegation.range === range) return;
   warn([
     `people's devices keep getting addresses from ${delegation.range}. To change that, which locks out the enrolled devices outside the new range: arctic sign-in setup --range ${range}`,

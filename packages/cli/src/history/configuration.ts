@@ -1,11 +1,9 @@
 /** Reads the cluster's current configuration and its history. */
 
 import { ApiError, type Change, type Client, ConnectionError, type History, type Peer } from "@arctic/client";
-import { isUnknownQuery } from "@arctic/client/internal";
 import type { ClusterView, Configuration, HistoryReader } from "@arctic/controlplane";
 import { withMembers } from "@arctic/controlplane";
-import { type ObservedAccess, observedState, readPolicy, unlessUnavailable } from "../access/observe.ts";
-import { explainNoHistory } from "../compat/old-agents.ts";
+import { type ObservedAccess, observedState, readPolicy, unlessForbidden } from "../access/observe.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 
 interface Cluster extends ClusterView {
@@ -13,16 +11,15 @@ interface Cluster extends ClusterView {
 }
 
 /**
- * Reads the cluster's lists. A list is empty if the agent is too old for it or the caller may not read it. `missing`
- * names the lists that the caller may not read.
+ * Reads the cluster's lists. A list is empty if the caller may not read it, and `missing` names those lists.
  */
 export async function readCluster(client: Client): Promise<Cluster & { readonly missing: readonly string[] }> {
   const missing: string[] = [];
   const [peers, services = [], policy, access] = await Promise.all([
     client.allPeers(),
-    unlessUnavailable(client.allServices(), () => missing.push("services")),
-    unlessUnavailable(readPolicy(client), () => missing.push("devices", "networks", "rules")),
-    unlessUnavailable(client.getAccess()),
+    unlessForbidden(client.allServices(), () => missing.push("services")),
+    unlessForbidden(readPolicy(client), () => missing.push("devices", "networks", "rules")),
+    client.getAccess(),
   ]);
   const lists = { networks: [], rules: [], devices: [], ...policy };
   return { ...lists, peers, services, policy, access, missing: missing.sort() };
@@ -58,24 +55,19 @@ export async function readHistory(
 ): Promise<History> {
   const changes: Change[] = [];
   for (let cursor: string | undefined; ; ) {
-    const page = await client
-      .getHistory({ ...query, cursor, limit: cursor === undefined ? 100 : 1000 })
-      .catch(explainNoHistory);
+    const page = await client.getHistory({ ...query, cursor, limit: cursor === undefined ? 100 : 1000 });
     changes.push(...page.changes);
     cursor = page.next_cursor;
     if (cursor === undefined || isEnough(changes)) return { ...page, changes };
   }
 }
 
-/** Like {@link readHistory}, but includes what people have enrolled, if the agent knows that. */
+/** Like {@link readHistory}, but includes what people have enrolled. */
 export function readHistoryWithEnrolments(
   client: Client,
   isEnough: (changes: readonly Change[]) => boolean,
 ): Promise<History> {
-  return readHistory(client, isEnough, { enrolled: "true" }).catch((error: unknown) => {
-    if (isUnknownQuery(error)) return readHistory(client, isEnough);
-    throw error;
-  });
+  return readHistory(client, isEnough, { enrolled: "true" });
 }
 
 /** Returns a reader that fetches other peers' histories through this client's agent. */
@@ -95,7 +87,7 @@ export function historyReader(client: Client): HistoryReader {
  * the names.
  */
 export async function withFormerNames(client: Client, peers: readonly Peer[]): Promise<Peer[]> {
-  const { changes = [] } = (await unlessUnavailable(client.getHistory({ limit: 1000 }))) ?? {};
+  const { changes = [] } = (await unlessForbidden(client.getHistory({ limit: 1000 }))) ?? {};
   const nameOf = (id: string) => changes.find(({ subject_id }) => subject_id === id)?.before?.name;
   return peers.map((peer) => (peer.name === "" ? { ...peer, name: String(nameOf(peer.id) ?? "") } : peer));
 }

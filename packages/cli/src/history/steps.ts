@@ -9,8 +9,7 @@ import {
   type UpdatePeer,
   type UpdateService,
 } from "@arctic/client";
-import { isPolicyStep, requestOf, type Step, stepText } from "@arctic/controlplane";
-import { applyTogether } from "../access/change-set.ts";
+import { changesOf, isPolicyStep, requestOf, type Step, stepText } from "@arctic/controlplane";
 import { EXIT, Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { say } from "../view/output.ts";
@@ -48,8 +47,8 @@ export async function carryOut(
     done.push(...texts);
     say(texts.map((text) => `  ✓  ${text}`).join("\n"));
   };
-  const ofPolicy = steps.filter(isPolicyStep).map((step) => ({ text: textOf(step), step }));
-  await applyTogether(client, ofPolicy, attempt);
+  const ofPolicy = steps.filter(isPolicyStep).map((step) => ({ text: textOf(step) }));
+  if (ofPolicy.length > 0) await attempt(ofPolicy, () => client.applyChanges(changesOf(steps)));
   for (const step of steps.filter((one) => !isPolicyStep(one)))
     await attempt([{ text: textOf(step) }], () => send(client.ifMatch(step.present?.etag), step));
   if (skipped.length > 0) {

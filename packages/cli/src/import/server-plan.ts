@@ -19,8 +19,8 @@ export interface ImportTarget {
   /** Whether to admit clients whose keys were revoked. */
   readonly reinstates: boolean;
   readonly cluster: ObservedAccess;
-  /** The gateway's addresses, except on tunnels. Absent if the gateway is too old to keep the server's address. */
-  readonly addresses?: readonly HostAddress[] | undefined;
+  /** The gateway's addresses, except on tunnels. */
+  readonly addresses: readonly HostAddress[];
 }
 
 export interface HostAddress {
@@ -114,7 +114,7 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
       address,
       network,
       more_networks: more.length > 0 ? more : undefined,
-      refused_ipv6: ipv6.length > 0 && target.addresses !== undefined ? ipv6 : undefined,
+      refused_ipv6: ipv6.length > 0 ? ipv6 : undefined,
       groups,
       description,
     };
@@ -127,10 +127,7 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
   const isFirst = file.clients.every(({ publicKey }) => !deviceByKey.has(publicKey));
   const own = (isFirst ? file.addresses.filter((text) => !isIpv6(text)) : []).flatMap((text): PolicyChange[] => {
     const [address = "", length] = text.split("/");
-    const holder =
-      target.addresses === undefined
-        ? "an older Arctic cannot assign it"
-        : holderOf(address, lasting, target, holderByAddress);
+    const holder = holderOf(address, lasting, target, holderByAddress);
     if (holder !== undefined) {
       if (holder !== "") omissions.push(`the server's own address ${address}: ${holder}`);
       return [];

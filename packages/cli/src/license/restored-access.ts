@@ -1,14 +1,11 @@
 /** Asks the operator before a revocation or a license brings removed access back. */
 import { ApiError } from "@arctic/client";
-import { undoneRemovalsWarnings } from "../compat/old-recovery.ts";
-import { warn } from "../devices/warnings.ts";
 import { confirm } from "../host/prompt.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 
 interface Refusal {
   readonly restored_access?: readonly { readonly type: string; readonly name: string }[];
-  readonly outdated_peers?: readonly string[];
 }
 
 /**
@@ -30,9 +27,8 @@ export async function withAgreement<T>(
 
 /** Lists the access that an agent's refusal names. Throws any other error. */
 export function sayRestoredAccess(error: unknown): void {
-  const { restored_access, outdated_peers = [] }: Refusal = (error instanceof ApiError && error.details) || {};
+  const { restored_access }: Refusal = (error instanceof ApiError && error.details) || {};
   if (restored_access === undefined) throw error;
-  warn(undoneRemovalsWarnings(outdated_peers));
   say("This restores access that was removed:");
   for (const { type, name } of restored_access) say(`  ${oneLine(`${type} ${name}`)}`);
 }

@@ -1,6 +1,5 @@
 /** Carries out a merge: first the configuration, so that each host finds it when it arrives, and then the hosts. */
 import { ApiError, ConnectionError, type PeerId } from "@arctic/client";
-import type { MergeFacts } from "@arctic/client/schema";
 import type { JsonObject } from "@arctic/core";
 import { nobleCrypto } from "@arctic/core";
 import { signObject } from "@arctic/core/internal";
@@ -46,7 +45,7 @@ async function moveHost(
     peer_id: host.id,
     cluster_id: admission.cluster_id,
     license: older.license.license as JsonObject,
-    root: older.facts.license_root as NonNullable<MergeFacts["license_root"]>,
+    root: older.facts.license_root,
   };
   const transfer = licenseKey && signObject(nobleCrypto, "license-transfer", licenseKey.secretKey, terms);
   try {

@@ -56,11 +56,7 @@ export function carriedConfiguration(
     ...device,
     ...pinnedSettings(device, older, younger, endpointByDevice.get(device.name)),
   }));
-  // An agent that stores no suspensions gets them as expiries.
-  const theirs = stateOf(
-    { ...younger.policy, devices },
-    present.isComplete ? younger.access : { ...younger.access, empty_groups: undefined },
-  );
+  const theirs = stateOf({ ...younger.policy, devices }, younger.access);
   const youngerAccess = accessIn(theirs);
   const carried = theirs.subjects
     .filter(({ type }) => isCarriedOver(type, older))

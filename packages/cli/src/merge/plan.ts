@@ -128,13 +128,10 @@ async function transferRefusals(older: Side, younger: Side, key: RootKey | undef
     return [
       `they belong to different customers, ${younger.status.customer_id} and ${older.status.customer_id}: add --license-key with the license key of ${younger.name}`,
     ];
-  if (older.facts.license_root === undefined)
-    return [`${older.name} is too old to take hosts of another license: upgrade Arctic there`];
   const arrived = new Set(older.peers.map(({ id }) => id));
   const hosts = younger.peers.filter((peer) => isAgent(peer) && !isPeerDown(peer) && !arrived.has(peer.id));
-  const found = hosts.map(async ({ id, name }) => {
+  const found = hosts.map(async ({ id }) => {
     const { license_root } = await younger.client.viaPeer(id).getMergeFacts();
-    if (license_root === undefined) return [`${name} is too old to change its license: upgrade Arctic there`];
     return license_root.public_key === key.root.public_key
       ? []
       : [`--license-key is not the license key of ${younger.name}`];
@@ -168,12 +165,12 @@ function licenseRefusals(older: Side, younger: Side, newHosts: number, newServic
 function hostRefusals(older: Side, younger: Side, hosts: readonly Peer[]): string[] {
   const taken = new Set(older.peers.map(({ name }) => name.toLowerCase()));
   const ended = new Set(older.endedPeers.map(({ id }) => id));
-  const outdated = [older, younger].flatMap(({ access }) => access.peers_without_change_sets ?? []);
+  const outdated = [older, younger].flatMap(({ access }) => access.outdated_peers);
   return [
     ...[...older.peers, ...hosts]
       .filter(({ is_down, is_agent_down }) => is_down === true || is_agent_down === true)
       .map(({ id, name }) => `${name || id} is down: start it, or revoke it with arctic peers delete`),
-    ...outdated.map(({ name }) => `${name} is too old to merge: upgrade Arctic there`),
+    ...outdated.map(({ name }) => `${name} is too old to merge: upgrade it to 0.8 first`),
     ...hosts.flatMap(({ id, name, is_follower }) => {
       if (is_follower === true)
         return `${name} runs no agent, so it cannot be moved: revoke it, and add it again later`;

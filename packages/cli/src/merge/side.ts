@@ -5,9 +5,8 @@ import { type Client, ConnectionError, TlsMismatchError } from "@arctic/client";
 import { isEnded } from "@arctic/controlplane";
 import type { ClusterId } from "@arctic/core";
 import { readPolicy } from "../access/observe.ts";
-import { takesChangeSets } from "../compat/single-changes.ts";
 import { type Config, endpointsOf, type KnownCluster } from "../config/config.ts";
-import { configFailure, EXIT, Failure } from "../host/failure.ts";
+import { configFailure } from "../host/failure.ts";
 import { credentialsOf, openClient, trustOfCluster } from "../session/clients.ts";
 import { acceptTimeoutMsOf, type SessionFlags, timeoutMsOf } from "../session/session.ts";
 
@@ -44,14 +43,9 @@ export async function contactOf(cluster: KnownCluster, config: Config, flags: Se
   return moved;
 }
 
-/** Throws a Failure if the answering agent is too old for a merge. */
 export async function readSide({ client, clusterId }: Contact, config: Config) {
   const policy = await readPolicy(client);
   const access = policy.status;
-  if (!takesChangeSets(access))
-    throw new Failure(EXIT.general, "MERGE_REFUSED", `the agent at ${client.currentEndpoint()} is too old to merge.`, {
-      next: `Nothing was changed. Upgrade Arctic on all hosts of ${clusterId}.`,
-    });
   const [facts, status, license, peers, services] = await Promise.all([
     client.getMergeFacts(),
     client.getStatus(),

@@ -4,7 +4,7 @@ import { selectorShortener } from "@arctic/controlplane";
 import { parseCidr } from "@arctic/core/cidr";
 import { DNS_LIMITS, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
 import { listFlag } from "../access/flags.ts";
-import { unlessUnavailable } from "../access/observe.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 
 /** Returns a server's name without the cluster domain. Throws a Failure if the text is not a DNS name. */
@@ -35,7 +35,7 @@ export async function withShortNames<T extends Partial<Pick<RuleInput, "from" | 
   const { from, to } = rule;
   const mayBeFull = (selector: string) => selector.includes(".") && parseCidr(selector) === undefined;
   if (![from ?? [], to ?? []].flat().some(mayBeFull)) return rule;
-  const setting = await unlessUnavailable(client.getClusterDomain());
+  const setting = await unlessForbidden(client.getClusterDomain());
   if (setting === undefined) return rule;
   const [networks, devices, servers] = await Promise.all([
     client.allNetworks(),

@@ -1,8 +1,6 @@
 /** Reads what the commands for names need to know, and reports the effects of their changes. */
 import type { Client, ClusterDomain, Device, Domain, Server } from "@arctic/client";
 import type { PolicyLists } from "@arctic/controlplane";
-import { CATALOG } from "@arctic/controlplane";
-import { explainNoNames } from "../compat/old-agents.ts";
 import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
@@ -16,10 +14,9 @@ export interface NamesState {
   readonly clusterDomain: ClusterDomain;
 }
 
-/** Throws a Failure if the agent does not know names. */
 export async function readNamesState(client: Client): Promise<NamesState> {
   const [clusterDomain, servers, domains, devices] = await Promise.all([
-    client.getClusterDomain().catch(explainNoNames),
+    client.getClusterDomain(),
     client.allServers(),
     client.allDomains(),
     client.allDevicesWithEnrolled(),
@@ -37,6 +34,4 @@ export async function reportResolvers(client: Client, before: Pick<PolicyLists, 
     say(oneLine(`Each gateway now answers DNS on port 53 of its addresses in its LANs${list && `: ${list}`}.`));
     say("Make it the DNS server of its site's clients, or let their present DNS server forward to it.");
   }
-  const outdated = (await client.getAccess()).gateways_without_resolver?.map(({ name }) => name).join(", ");
-  if (outdated) say(oneLine(`Warning: ${CATALOG.resolvers_missing.text({ gateways: outdated })}`));
 }

@@ -1,5 +1,6 @@
 import { ApiError, ConnectionError, TlsMismatchError } from "@arctic/client";
-import { isUnknownField } from "@arctic/controlplane";
+import { isUnknownField } from "@arctic/client/portable";
+
 import { EXIT, Failure } from "../host/failure.ts";
 
 /** Turns an error of the API client into a Failure. Returns other errors unchanged. */

@@ -38,10 +38,10 @@ async function readLosses(client: Client, peerId: Peer["id"]): Promise<Losses> {
   try {
     const [peers, networks, devices, failovers, rules, servers, domains] = await Promise.all([
       client.allPeers(),
-      client.allNetworks().catch(emptyIfUnknown),
-      client.allDevicesWithEnrolled().catch(emptyIfUnknown),
+      client.allNetworks(),
+      client.allDevicesWithEnrolled(),
       client.allFailovers(),
-      client.allRules().catch(emptyIfUnknown),
+      client.allRules(),
       client.allServers(),
       client.allDomains(),
     ]);
@@ -52,11 +52,6 @@ async function readLosses(client: Client, peerId: Peer["id"]): Promise<Losses> {
     say(oneLine(`Warning: cannot tell which networks and devices depend on this peer: ${error.message}.`));
     return { networks: [], devices: [], rules: [] };
   }
-}
-
-function emptyIfUnknown(error: unknown): never[] {
-  if (error instanceof ApiError && error.code === "NOT_FOUND") return [];
-  throw error;
 }
 
 function listText(names: readonly string[]): string {

@@ -115,7 +115,6 @@ function sharedPrefix(a: string, b: string): number {
 }
 
 /** A member that the answering peer cannot dial is not down while another member reaches it. */
-export function isPeerDown({ is_down, problems, state }: Peer): boolean {
-  // An agent that is too old to report problems does not report `is_down` either.
-  return is_down === true || (problems === undefined && state === "unreachable");
+export function isPeerDown({ is_down }: Peer): boolean {
+  return is_down === true;
 }

@@ -3,11 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "@arctic/client";
 import { ApiError } from "@arctic/client";
-import { isUnknownRoute } from "@arctic/client/portable";
 import type { PeerId } from "@arctic/core";
 import { failoverOf } from "@arctic/core/access";
 import { DELEGATION_LIMITS } from "@arctic/core/internal";
-import { unlessUnavailable } from "../access/observe.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import { warn } from "../devices/warnings.ts";
 import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
@@ -19,7 +18,7 @@ const WAIT = { attempts: 60, pauseMs: 500 };
  * @param heir by default another delegated gateway of the same failover, if there is one
  */
 export async function handOverPeople(client: Client, oldId: PeerId, heir?: PeerId): Promise<void> {
-  const { delegation } = (await unlessUnavailable(client.getSignIn())) ?? {};
+  const { delegation } = (await unlessForbidden(client.getSignIn())) ?? {};
   const old = delegation?.gateways.find(({ peer_id }) => peer_id === oldId);
   if (delegation === undefined || old === undefined) return;
   const isListed = (id: PeerId) => id !== oldId && delegation.gateways.some(({ peer_id }) => peer_id === id);
@@ -38,7 +37,6 @@ export async function handOverPeople(client: Client, oldId: PeerId, heir?: PeerI
       const { device_count } = await client.viaPeer(peer_id).adoptPeople({ peer_id: oldId });
       return say(`Kept ${countText(device_count, "enrolled device")}.`);
     } catch (error) {
-      if (isUnknownRoute(error)) return warn([`the new host's release is too old, so ${lost}.`]);
       // The delegation may still be on its way to the heir.
       if (!(error instanceof ApiError) || attempt === WAIT.attempts) throw error;
       await sleep(WAIT.pauseMs);

@@ -1,7 +1,6 @@
 import type { Client, Person } from "@arctic/client";
 import { isPersonId, personSelector } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
-import { explainNoSignIn } from "../compat/old-agents.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { withName } from "../session/pick.ts";
 import { oneLine } from "../view/table.ts";
@@ -40,7 +39,7 @@ export async function withPeopleSelected<T extends Partial<Record<"from" | "to",
 ): Promise<T> {
   const address = /[^\s,;]+@[^\s,;]+/g;
   if (String([flags.from, flags.to]).search(address) < 0) return flags;
-  const people = await (await connect()).client.allPeople().catch(explainNoSignIn);
+  const people = await (await connect()).client.allPeople();
   const selected = (text: string) => text.replace(address, (name) => personSelector(pickPerson(people, name)));
   return { ...flags, from: flags.from?.map(selected), to: flags.to?.map(selected) };
 }

@@ -1,7 +1,6 @@
 import type { Client, Redeemed } from "@arctic/client";
 import { type IssuedTicket, prepareTicket } from "@arctic/client/portable";
 import { isPublicAddress, publicStandIn } from "@arctic/controlplane";
-import { explainNoSharedTickets } from "../compat/old-agents.ts";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { type GlobalFlags, outputFormat } from "../oclif/base-command.ts";
@@ -35,7 +34,7 @@ export async function inviteSeveral(
   known: KnownCluster | undefined,
   wanted: SharedTerms,
 ): Promise<IssuedSharedTicket> {
-  const made = await client.createSharedTicket(wanted).catch(explainNoSharedTickets);
+  const made = await client.createSharedTicket(wanted);
   requireKnown(client, known, made);
   return { ticket: made.ticket, id: made.id, ...wanted };
 }

@@ -1,8 +1,7 @@
 /** Lists and withdraws open tickets. */
 import type { Client, ListedTicket } from "@arctic/client";
 import { isId } from "@arctic/core";
-import { unlessUnavailable } from "../access/observe.ts";
-import { NO_TICKET_LIST } from "../compat/old-agents.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import { confirm } from "../host/prompt.ts";
 import { withName } from "../session/pick.ts";
 import { roleOf, scopesText } from "../view/credentials.ts";
@@ -16,12 +15,11 @@ export interface OpenTicket extends ListedTicket {
 
 /** Returns the open tickets, newest first. Warns on stderr if the list is incomplete. */
 export async function openTickets(client: Client, type: ListedTicket["type"]): Promise<OpenTicket[]> {
-  const listed = await unlessUnavailable(client.listTickets());
-  if (listed === undefined) say(NO_TICKET_LIST);
-  for (const id of listed?.partial_at ?? []) say(`Some open tickets are missing. To list them, add --peer ${id}`);
-  const tickets = listed?.tickets.filter((ticket) => ticket.type === type) ?? [];
+  const listed = await client.listTickets();
+  for (const id of listed.partial_at) say(`Some open tickets are missing. To list them, add --peer ${id}`);
+  const tickets = listed.tickets.filter((ticket) => ticket.type === type);
   tickets.sort((a, b) => b.expires_at.localeCompare(a.expires_at));
-  const networks = (tickets.length > 0 && (await unlessUnavailable(client.allNetworks()))) || [];
+  const networks = (tickets.length > 0 && (await unlessForbidden(client.allNetworks()))) || [];
   return tickets.map((ticket) => ({
     ...ticket,
     networks: networks.flatMap(({ name, peer_ids }) => (peer_ids.every((id) => id === ticket.id) ? name : [])),

@@ -16,7 +16,7 @@ import {
   rfc3339FromMs,
 } from "@arctic/core";
 import { predecessorsAfter, signObject, withKept } from "@arctic/core/internal";
-import { unlessUnavailable } from "../access/observe.ts";
+import { unlessForbidden } from "../access/observe.ts";
 import type { KnownCluster } from "../config/config.ts";
 import { currentCluster, withCluster } from "../config/config.ts";
 import { readConfig, writeConfig } from "../config/config-file.ts";
@@ -85,7 +85,7 @@ export async function awaitMember({ lost, local, configPath, rootKey }: Successi
     throw usageFailure(oneLine(`this host has the address of ${name}, not of ${lost}.`), "Nothing was changed.");
   }
   throw new Failure(EXIT.connection, "CONNECTION", "no member has answered this host. Nothing was changed.", {
-    next: "Check that the old address and port lead here, that the members run Arctic 0.7 or later, and that the key or credential belongs to their cluster and may add peers.",
+    next: "Check that the old address and port lead here, and that the key or credential belongs to their cluster and may add peers.",
   });
 }
 
@@ -133,7 +133,7 @@ const interimName = (lost: string): string => `successor of ${lost}`.slice(0, 12
 export async function isSuccessorOf({ client }: LocalAgent, lost: string): Promise<boolean> {
   const self = (await client.allPeers()).find(({ is_local }) => is_local);
   if (self?.name !== lost && self?.name !== interimName(lost)) return false;
-  return (await unlessUnavailable(client.getSuccession()))?.claim !== undefined;
+  return (await unlessForbidden(client.getSuccession()))?.claim !== undefined;
 }
 
 /** Makes this host the configuration's first peer, with the license's new operator if there is one. It can be repeated. */

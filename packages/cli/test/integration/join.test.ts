@@ -3,7 +3,7 @@ import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Ticket, ticketText } from "@arctic/agent/client/portable";
+import { type Ticket, ticketText } from "@arctic/client/portable";
 import { advertisedBy, isBehindNat } from "@arctic/testkit/agents/layout.ts";
 import { describeUnlessMissing, missingForUser } from "@arctic/testkit/base/needs.ts";
 import { type RunningAgent, startAgent } from "@arctic/testkit/cli/agents.ts";

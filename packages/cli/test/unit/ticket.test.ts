@@ -1,4 +1,4 @@
-import { proofOf, type Ticket, ticketText } from "@arctic/agent/client/portable";
+import { proofOf, type Ticket, ticketText } from "@arctic/client/portable";
 import { expect, test } from "vitest";
 import { ticketFrom } from "../../src/ticket/ticket.ts";
 

@@ -1,6 +1,6 @@
-import type { OldPeer } from "@arctic/agent/client";
+import type { OldPeer } from "@arctic/client";
 import { expect, test } from "vitest";
-import { surveyCluster } from "../../src/compat/upgrade-survey.ts";
+import { surveyCluster } from "../../src/stored/upgrade-survey.ts";
 
 /**
  * Each report lists peers by letter, and a capital letter marks a revoked peer. A peer without a report does not

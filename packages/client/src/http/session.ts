@@ -1,7 +1,6 @@
 /** Signs and sends the client's requests, and fails over between agents. */
 
 import { type CustomerId, type Decider, isId, type PeerId, type SignedRecord } from "@arctic/core";
-import type { TokenStore } from "../compat/deprecated.ts";
 import type { ClusterIdentity } from "../schema/cluster.ts";
 import type { Operation } from "../schema/common/operation.ts";
 import { problemSchema } from "../schema/common/problem.ts";
@@ -43,8 +42,6 @@ export interface ClientOptions {
   readonly acceptTimeoutMs?: number;
   /** Groups this client's changes into one history entry. See `createBatch`. */
   readonly batch?: string | undefined;
-  /** @deprecated Has no effect. */
-  readonly tokens?: TokenStore;
 }
 
 /** The variable parts of a request. */

@@ -10,10 +10,8 @@ export function issuedFileOf({
   address,
   tunnel,
 }: Partial<DeviceWithTunnel> & Pick<DeviceWithTunnel, "name" | "public_key" | "address">): IssuedFile {
-  if (tunnel?.mtu === undefined)
-    throw new TypeError(
-      `the file of ${name} cannot be recorded: the agent is older than 0.5, or the gateway serves no devices`,
-    );
-  const { gateway_key, endpoint, routes, dns = [], search_domains = [], mtu } = tunnel;
+  if (tunnel === undefined)
+    throw new TypeError(`the file of ${name} cannot be recorded: its gateway serves no devices`);
+  const { gateway_key, endpoint, routes, dns, search_domains, mtu } = tunnel;
   return { public_key, address, gateway_key, endpoint, routes, dns, search_domains, mtu };
 }

@@ -185,24 +185,19 @@ export function inputOfRule(rule: Rule): RuleInput {
 const accessSchema = z.object({
   /** Whether services need an operator's approval. False in an upgraded cluster, until an operator turns it on. */
   requires_approval: z.boolean(),
-  /** Members that support neither networks nor approvals. */
+  /** The members that are too old to carry traffic. */
   outdated_peers: z.array(z.object({ peer_id: peerId, name: z.string() })),
-  /** Members that apply the latest record even if it has a revoked key or undoes a deletion. Absent before 0.5. */
-  peers_without_revocations: z.array(z.object({ peer_id: peerId, name: z.string() })).optional(),
-  /** Members that enforce the records of a change set one by one, as they arrive. Absent before 0.6. */
-  peers_without_change_sets: z.array(z.object({ peer_id: peerId, name: z.string() })).optional(),
-  /** The gateways that are too old to have a resolver. Present if the cluster has names and such gateways. */
-  gateways_without_resolver: z.array(z.object({ peer_id: peerId, name: z.string() })).optional(),
-  /** The gateways that are too old for enrolled devices. Present if people may sign in and there are such gateways. */
-  gateways_without_enrolments: z.array(z.object({ peer_id: peerId, name: z.string() })).optional(),
+  /** Always empty. The CLI of 0.8 takes an agent without these two fields for an older release. */
+  peers_without_revocations: z.array(z.object({ peer_id: peerId, name: z.string() })),
+  peers_without_change_sets: z.array(z.object({ peer_id: peerId, name: z.string() })),
   /** The groups of people who sign in, if there are any and the caller has the scope `access.read`. Rules may name them. */
   delegated_groups: z.array(z.string()).optional(),
-  /** The groups that rules name and that have no member, if the caller has the scope `access.read`. Absent before 0.7. */
+  /** The groups that rules name and that have no member, if the caller has the scope `access.read`. */
   empty_groups: z.array(z.string()).optional(),
-  /** The date of the latest change to the policy. Absent before 0.7. */
-  revision: instant.optional(),
+  /** The date of the latest change to the policy. */
+  revision: instant,
   /** The first open conflicts between edits, if the caller has the scope `access.read`. */
-  faults,
+  faults: faults.optional(),
 });
 export type AccessStatus = z.infer<typeof accessSchema>;
 

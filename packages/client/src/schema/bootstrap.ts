@@ -1,5 +1,4 @@
 import * as z from "zod";
-import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import {
   address,
   clientId,
@@ -39,17 +38,14 @@ export type Bootstrap = z.infer<typeof bootstrapSchema>;
 export const reopenSchema = z.strictObject(takeoverFields);
 export const reopenedSchema = z.object({
   open_until: instant,
-  /** The names of what the peer's cluster loses if another cluster takes the peer over. Absent before 0.6. */
-  loses: z
-    .object({
-      networks: z.array(z.string()),
-      devices: z.array(z.string()),
-      rules: z.array(z.string()),
-      /** Named servers and forwarded domains. Absent if none is lost. */
-      names: z.array(z.string()).optional(),
-    })
-    .optional(),
-  ...OLD_FIELDS.reopened,
+  /** The names of what the peer's cluster loses if another cluster takes the peer over. */
+  loses: z.object({
+    networks: z.array(z.string()),
+    devices: z.array(z.string()),
+    rules: z.array(z.string()),
+    /** Named servers and forwarded domains. Absent if none is lost. */
+    names: z.array(z.string()).optional(),
+  }),
 });
 
 export const bootstrappedSchema = z.object({

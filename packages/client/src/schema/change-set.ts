@@ -113,7 +113,7 @@ const effectsSchema = z.object({
   /** The devices that can connect now, but not afterwards. `person` is the owner of an enrolled device. */
   locked_out: z.array(z.object({ device: z.string(), person: z.string().optional() })),
   outdated_files: z.array(z.object({ device: z.string(), reason: z.string() })),
-  /** The gateways that are too old for a rule, and would refuse its traffic. */
+  /** Always empty. The client of 0.8 refuses a reply without this field. */
   refusing_gateways: z.array(z.object({ gateway: z.string(), rule: z.string(), reason: z.string() })),
   /** A sentence for each route of another program that gains or loses traffic, for each gateway that becomes unreachable, and for the routes that a LAN's router needs. */
   rerouted: z
@@ -138,8 +138,6 @@ const outcomeSchema = z.object({
   changed: z.int(),
   /** Covers the time since the caller's last `arctic compose apply`, and at most the last 30 days. */
   undoes: z.array(undoneChangeSchema),
-  /** Only in the reply to a check. Absent before 0.7. */
-  effects: effectsSchema.optional(),
 });
 export type ChangeSetOutcome = z.infer<typeof outcomeSchema>;
 
@@ -167,6 +165,7 @@ export const changeSetOperations = {
     ...shared,
     path: "/v1/access/changes/check",
     summary: "Validates a change set, and changes nothing",
+    reply: outcomeSchema.extend({ effects: effectsSchema }),
     body: z.strictObject({
       changes: policyChangesSchema,
       joining,

@@ -1,5 +1,4 @@
 import * as z from "zod";
-import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import { bootstrappedSchema, bootstrapSchema, reopenedSchema, reopenSchema } from "./bootstrap.ts";
 import {
   address,
@@ -100,7 +99,6 @@ const statusSchema = z.object({
     tunnel_backend: z.string().optional(),
     relay_engine: z.string().optional(),
   }),
-  ...OLD_FIELDS.status,
 });
 export type ClusterStatus = z.infer<typeof statusSchema>;
 
@@ -305,8 +303,8 @@ const mergeFactsSchema = z.object({
   carried: z.array(z.string()),
   /** Whether an operator that the license names has signed anything. Its records count in every cluster with that license. */
   has_license_decisions: z.boolean(),
-  /** The root that has signed the cluster's license. Absent before 0.7. */
-  license_root: licenseRoot.optional(),
+  /** The root that has signed the cluster's license. */
+  license_root: licenseRoot,
 });
 export type MergeFacts = z.infer<typeof mergeFactsSchema>;
 

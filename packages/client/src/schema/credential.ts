@@ -1,6 +1,5 @@
 import { type ClientId, type PeerId, parseScope, SCOPES, type Scope, scopeName } from "@arctic/core";
 import * as z from "zod";
-import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import {
   bytes32,
   clientId,
@@ -55,7 +54,6 @@ const credentialSchema = z.object({
   /** The credential that revoked this credential, or `license`. */
   revoked_by: z.string().optional(),
   reason: z.string().optional(),
-  ...OLD_FIELDS.credential,
 });
 export type Credential = z.infer<typeof credentialSchema>;
 
@@ -89,7 +87,6 @@ const secretSchema = z.object({
   is_current: z.boolean(),
   /** Absent if the secret does not expire. */
   accepted_until: instant.optional(),
-  ...OLD_FIELDS.secret,
 });
 
 const clusterCredentialsSchema = z.object({
@@ -101,7 +98,6 @@ const clusterCredentialsSchema = z.object({
    * The currently accepted secrets, with the current secret first. The entries do not contain the secrets themselves.
    */
   secrets: z.array(secretSchema),
-  ...OLD_FIELDS.clusterCredentials,
 });
 export type ClusterCredentials = z.infer<typeof clusterCredentialsSchema>;
 

@@ -65,7 +65,7 @@ export function valueOfDefaults(settings: DeviceSettings): DeviceSettings {
   return Object.fromEntries(entries);
 }
 
-/** The parts of a new WireGuard file that the agent derives. Agents before 0.5 send only the first four fields. */
+/** The parts of a new WireGuard file that the agent derives. */
 const deviceTunnelSchema = z.object({
   gateway_key: z.string(),
   endpoint: z.string(),
@@ -73,9 +73,9 @@ const deviceTunnelSchema = z.object({
   routes: z.array(z.string()),
   /** The destinations that the rules allow the device to reach. Without `ports`, every protocol is allowed. */
   reaches: z.array(z.object({ to: z.string(), ports: z.array(z.string()).optional() })),
-  dns: z.array(z.string()).optional(),
-  search_domains: z.array(z.string()).optional(),
-  mtu: z.int().optional(),
+  dns: z.array(z.string()),
+  search_domains: z.array(z.string()),
+  mtu: z.int(),
   /** Present in a full tunnel. */
   ipv6_address: z.string().optional(),
 });
@@ -124,7 +124,7 @@ const fileFindingSchema = faultSchema.extend({ message: z.string() });
 export type FileFinding = z.infer<typeof fileFindingSchema>;
 
 const fileStatusSchema = z.object({
-  /** `unrecorded`: no file is on record for the device's current key. Releases before 0.5 did not record files. */
+  /** `unrecorded`: no file is on record for the device's current key. */
   state: z.enum(["current", "outdated", "unrecorded"]),
   issued_at: instant.optional(),
   /** Why the file is outdated. The codes are in {@link OUTDATED_CODES}. */
@@ -160,7 +160,7 @@ export const deviceInputSchema = z.strictObject({
   address: readBy(readHost, z.ipv4("is not an IPv4 address")).optional(),
   /** The LAN behind the device. */
   network: ipv4Network.optional(),
-  /** Further networks behind the device. A gateway before 0.7 ignores a device that has them. */
+  /** Further networks behind the device. */
   more_networks: z.array(ipv4Network).min(1).max(MOST.routes).optional(),
   /** The IPv6 sources in an imported client's file, each /48 or smaller. Its gateway refuses their packets at once. */
   refused_ipv6: z
@@ -199,11 +199,11 @@ const deviceSchema = z.object({
   description: z.string().optional(),
   ...deviceSettingsReply,
   ...changed,
-  /** Absent before 0.5, for an expired device, and if the device's gateway serves no devices. */
+  /** Absent for an expired device, and if the device's gateway serves no devices. */
   file_status: fileStatusSchema.optional(),
-  /** The credentials that added the device and that set its current key. Absent before 0.5. */
-  added_by: clientId.optional(),
-  key_set_by: clientId.optional(),
+  /** The credentials that added the device and that set its current key. */
+  added_by: clientId,
+  key_set_by: clientId,
   /** Present if a gateway has enrolled the device for a person. `expires_at` is then the end of the person's lease. */
   person: deviceOwnerSchema.optional(),
   /** Present while another gateway of the failover group holds the device's session. */

@@ -1,6 +1,5 @@
 import type { SignedRecord } from "@arctic/core";
 import * as z from "zod";
-import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import { clusterId, instant, licenseId, nextCursor, pageQuery, peerId, queryFlag, serviceId } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
 import { licenseStateSchema } from "./license.ts";
@@ -42,7 +41,7 @@ export const eventSchema = z.discriminatedUnion("type", [
     reason: z.string().optional(),
   }),
   z.object({ type: z.literal("license"), license_id: licenseId, state: licenseStateSchema }),
-  z.object({ type: z.literal("cluster"), cluster_id: clusterId, ...OLD_FIELDS.clusterEvent }),
+  z.object({ type: z.literal("cluster"), cluster_id: clusterId }),
   /** The last event, with the reason why the stream ends. */
   z.object({ type: z.literal("closed"), code: z.string(), error: z.string() }),
 ]);
@@ -82,7 +81,7 @@ const changeSchema = z.object({
   revoked: z.string().optional(),
   /** Present if a service that ended with its source peer lacked an approval. */
   was_blocked: z.boolean().optional(),
-  /** The rule had `proxy: false`. `before` omits that field, because a CLI before 0.4 cannot roll back to it. */
+  /** The rule had `proxy: false`. `before` omits that field. */
   was_unproxied: z.boolean().optional(),
 });
 export type Change = z.infer<typeof changeSchema>;

@@ -22,10 +22,9 @@ export const importedServerOperations = {
     reply: z.object({
       is_port_taken: z.boolean(),
       /**
-       * The gateway's IPv4 addresses with their prefix lengths, except on tunnels and container bridges. Absent before 0.8,
-       * and if the data plane cannot keep a server's address.
+       * The gateway's IPv4 addresses with their prefix lengths, except on tunnels and container bridges.
        */
-      addresses: z.array(z.object({ cidr: z.string(), link: z.string(), has_default_route: z.boolean() })).optional(),
+      addresses: z.array(z.object({ cidr: z.string(), link: z.string(), has_default_route: z.boolean() })),
     }),
   },
   putImportedServer: {

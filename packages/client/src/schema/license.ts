@@ -20,8 +20,8 @@ export const licenseReplySchema = z.object({
   days_left: z.int(),
   /** SHA-256 of the document, base64url. */
   hash: z.string(),
-  /** True if the agent knows a license's `removals_until` and `former_operators`. Absent before 0.6. */
-  keeps_removals: z.boolean().optional(),
+  /** Always true. Without this field, the CLI of 0.8 refuses to install some licenses. */
+  keeps_removals: z.boolean(),
 });
 export type LicenseReply = z.infer<typeof licenseReplySchema>;
 

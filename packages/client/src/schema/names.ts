@@ -34,7 +34,7 @@ function readAlias(given: unknown): Reading<string> {
 export const serverInputSchema = z.strictObject({
   /** Addresses inside networks. In a mapped network, they are the mapped addresses. */
   addresses: listUpTo(DNS_LIMITS.addresses, readBy(readAddress, z.string())),
-  /** Full names and wildcards that the resolvers answer with these addresses. A gateway before 0.7 ignores them. */
+  /** Full names and wildcards that the resolvers answer with these addresses. */
   aliases: listUpTo(DNS_LIMITS.addresses, readBy(readAlias, z.string())).optional(),
   description: policyDescription,
 } satisfies SchemasFor<typeof POLICY_FIELDS.server>);

@@ -1,5 +1,4 @@
 import * as z from "zod";
-import { OLD_FIELDS } from "../compat/schema/deprecated-fields.ts";
 import {
   address,
   apiAccess,
@@ -48,9 +47,8 @@ const peerSchema = z.object({
   addresses: z.array(z.string()),
   /**
    * The addresses that an operator has set. The others in `addresses` are detected or observed, and change by themselves.
-   * Absent before 0.6.
    */
-  fixed_addresses: z.array(z.string()).optional(),
+  fixed_addresses: z.array(z.string()).default([]),
   api_access: apiAccess,
   entry: roleClaimSchema.optional(),
   /** Whether the peer relays traffic between members that cannot reach each other. */
@@ -80,15 +78,15 @@ const peerSchema = z.object({
   is_agent_down: z.boolean().optional(),
   /** Present for a program that embeds core and runs no agent. It has no API, carries no traffic, and never counts as down. */
   is_follower: z.boolean().optional(),
-  /** Some of the faults at the peer's site, as text. `faults` lists all of them. */
-  problems: z.array(z.string()).optional(),
+  /** The sentences of `faults`. */
+  problems: z.array(z.string()),
   /** The faults on the peer's host and paths, as the peer last reported them. */
-  faults,
+  faults: faults.default([]),
   last_seen_at: instant.optional(),
   /** The credential that revoked the peer, or `license`. */
   revoked_by: z.string().optional(),
   reason: z.string().optional(),
-  /** For a peer that was replaced: the name of the member that takes its place. Absent before 0.5. */
+  /** For a peer that was replaced: the name of the member that takes its place. */
   successor_name: z.string().optional(),
   created_at: instant.optional(),
   agent_version: z.string().optional(),
@@ -100,7 +98,6 @@ const peerSchema = z.object({
   has_dataplane: z.boolean(),
   /** For `If-Match`. It changes with the peer's settings, but not with its addresses, which change automatically. */
   etag: z.string().optional(),
-  ...OLD_FIELDS.peer,
 });
 export type Peer = z.infer<typeof peerSchema>;
 
@@ -111,7 +108,6 @@ export const addPeerSchema = z.strictObject({
   address,
   /** The key that the peer at the address must have. */
   expect_key: publicKey.optional(),
-  ...OLD_FIELDS.addPeer,
 });
 export type AddPeer = z.infer<typeof addPeerSchema>;
 
@@ -265,10 +261,9 @@ export const peerOperations = {
     summary: "Revokes a peer everywhere",
     params: onePeer,
     query: z.strictObject({
-      /** The name of the member that takes the peer's place. That member may join later. Refused before 0.5. */
+      /** The name of the member that takes the peer's place. That member may join later. */
       successor_name: z.string().min(1).max(256).optional(),
-      ...OLD_FIELDS.deletePeerQuery,
     }),
-    reply: peerSchema.extend(OLD_FIELDS.deletedPeer),
+    reply: peerSchema,
   },
 } as const satisfies Record<string, Operation>;

@@ -73,11 +73,11 @@ const reportSchema = z.object({
       bytes_sent: count,
       bytes_received: count,
       flows_open: count,
-      /** Bits per second over the last few seconds, whichever end opened the connections. Absent before 0.5. */
-      rate_sent_bps: count.optional(),
-      rate_received_bps: count.optional(),
+      /** Bits per second over the last few seconds, whichever end opened the connections. */
+      rate_sent_bps: count,
+      rate_received_bps: count,
       /**
-       * `broken`: the peer is down, or unreachable from here. `lossy`: the loss counts as a fault. Absent before 0.5.
+       * `broken`: the peer is down, or unreachable from here. `lossy`: the loss counts as a fault.
        */
       condition: z.enum(["idle", "busy", "lossy", "broken"]).optional(),
     }),
@@ -118,7 +118,7 @@ const deviceStateSchema = z.discriminatedUnion("code", [
   stateWith("expired", { expires_at: instant, handshake_at: instant.optional() }),
   /** An older network or device has the same name or address. */
   stateWith("in_conflict", { conflict: z.string(), handshake_at: instant.optional() }),
-  stateWith("unknown", { gateway, cause: z.enum(["gateway_down", "no_answer", "no_dataplane", "outdated"]) }),
+  stateWith("unknown", { gateway, cause: z.enum(["gateway_down", "no_answer", "no_dataplane"]) }),
 ]);
 export type DeviceState = z.infer<typeof deviceStateSchema>;
 
@@ -170,7 +170,7 @@ const lookupSchema = hopSchema.omit({ name: true }).extend({
 
 const traceSchema = z.object({
   source: z.string().optional(),
-  /** The server's address. Absent if the destination is a name without an address, and before 0.5. */
+  /** The server's address. Absent if the destination is a name without an address. */
   destination: z.string().optional(),
   /**
    * The step before the hops, if the destination is a DNS name or a named server. If the lookup fails, the hops still test

@@ -76,10 +76,10 @@ const serviceSchema = z.object({
   bandwidth_limit_mbps: z.int().min(0),
   routes: z.array(routeSchema),
   created_at: instant,
-  /** For `If-Match`, with its quotes. It changes with the settings and the routes. Absent before 0.3. */
-  etag: z.string().optional(),
-  /** `missing`: an operator has not approved the service, or only part of it. Absent before 0.3. */
-  approval: z.enum(["approved", "missing"]).optional(),
+  /** For `If-Match`, with its quotes. It changes with the settings and the routes. */
+  etag: z.string(),
+  /** `missing`: an operator has not approved the service, or only part of it. */
+  approval: z.enum(["approved", "missing"]),
   local_role: localRoleSchema,
   /** The state of the worse end, or `inactive` if the host of either end is down. The same on every peer. */
   state: serviceStateSchema,

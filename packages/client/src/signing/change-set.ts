@@ -4,7 +4,6 @@ import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
 import { DEVICE_DEFAULTS, DEVICE_RANGE, keyTarget, removalSubject, type Subject } from "@arctic/core/access";
 import { CLUSTER_DOMAIN, DELEGATION, DELEGATION_FIELDS, RESUMED, signedPartsOf } from "@arctic/core/internal";
 import * as z from "zod";
-import { standInStatement } from "../compat/old-suspensions.ts";
 import type { PolicyChange } from "../schema/change-set.ts";
 import { valueOfDefaults, valueOfFailover } from "../schema/device.ts";
 import { valueOfDomain, valueOfServer } from "../schema/names.ts";
@@ -48,10 +47,7 @@ export function statementsOf(change: PolicyChange, facts: SigningFacts): Stateme
       const { device, public_key = "" } = facts;
       const suspension = change.value && (facts.suspension ?? {});
       if (device !== undefined) return deviceStatements(change.name, device, { ...facts, suspension });
-      return [
-        { subject: `suspension:${public_key}`, value: suspension ?? RESUMED },
-        standInStatement(public_key, suspension !== null),
-      ];
+      return [{ subject: `suspension:${public_key}`, value: suspension ?? RESUMED }];
     }
     case "rule":
       return change.value === null
@@ -83,8 +79,8 @@ export function statementsOf(change: PolicyChange, facts: SigningFacts): Stateme
 }
 
 /**
- * Returns the complete statements of a set, grouped by change. A set has one record for each subject. Two changes share a
- * subject if a name passes between a device and a network: a value then beats a deletion.
+ * Returns the complete statements of a set, grouped by change. A set has one record for each subject. If two changes share
+ * a subject, a value beats a deletion.
  */
 export function statementsOfSet(
   changes: readonly PolicyChange[],
@@ -97,14 +93,10 @@ export function statementsOfSet(
   const bySubject = new Map<Subject, Statement>();
   for (const statement of groups.flat()) {
     const other = bySubject.get(statement.subject);
-    if (other === undefined || rankOf(statement) > rankOf(other)) bySubject.set(statement.subject, statement);
+    if (other === undefined || (other.value === undefined && statement.value !== undefined))
+      bySubject.set(statement.subject, statement);
   }
   return groups.map((group) => group.filter((statement) => bySubject.get(statement.subject) === statement));
-}
-
-/** A network's own record beats the record that describes a device as a network. */
-function rankOf({ value, notes = {} }: Statement): number {
-  return ("for_device" in notes ? 0 : 2) + (value === undefined ? 0 : 1);
 }
 
 /**

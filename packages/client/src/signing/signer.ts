@@ -9,7 +9,7 @@ import {
   type PeerId,
 } from "@arctic/core";
 import { systemClock } from "../base/clock.ts";
-import { signerChangeFor } from "../compat/old-credentials.ts";
+import { signerChangeFor } from "../stored/hashed-secrets.ts";
 import { createRequestId, REQUEST_TTL_SECONDS, requestDigest, signToken } from "./sign-token.ts";
 
 export interface RequestToSign {

@@ -7,11 +7,13 @@
 import { type Decider, type SignedRecord, versionAt } from "@arctic/core";
 import {
   type Basis,
+  type Device,
   firstNamesFor,
   keyTarget,
   noProxyValue,
   policySubjectOf,
   removalSubject,
+  SUSPENDED_EXPIRY,
   type Subject,
   signedPartsOfDevice,
   signPolicy,
@@ -20,8 +22,6 @@ import {
 } from "@arctic/core/access";
 import { DELEGATION, DELEGATION_FIELDS, POLICY_FIELDS, RESUMED, signedPartsOf } from "@arctic/core/internal";
 import * as z from "zod";
-import { deviceNetworkStatements } from "../compat/device-networks.ts";
-import { partsBesideSuspension } from "../compat/old-suspensions.ts";
 import { type NetworkInput, type RuleInput, valueOfNetwork, valueOfRule } from "../schema/access.ts";
 import { peerId } from "../schema/common/fields.ts";
 import { type DeviceInput, deviceInputSchema, deviceOperations, valueOfDevice } from "../schema/device.ts";
@@ -41,7 +41,7 @@ export interface Statement {
 
 const removalVector = z.record(z.string(), z.int()).optional();
 
-/** The versions and removals that the agent holds. Absent before 0.5. */
+/** The versions and removals that the agent holds. */
 const knowledgeSchema = z.object({
   origin: peerId,
   basis_by_subject: z.record(
@@ -69,9 +69,8 @@ export const signingFactsSchema = z.object({
   is_unchanged: z.boolean().optional(),
   /** The network's only gateway is a host that an open ticket invites. */
   ends_with_ticket: z.boolean().optional(),
-  /** For a device: the address to use unless the request names one, and whether the device had a LAN behind it. */
+  /** For a device: the address to use unless the request names one. */
   address: z.ipv4().optional(),
-  had_network: z.boolean().optional(),
   /** For a device that is suspended afterwards: the expiry to keep. `null` if its suspension ends. */
   suspension: z.object({ expires_at: z.string().optional() }).nullable().optional(),
   /** For a suspension or a resumption: the device as an operator has signed it. Absent for an enrolled device. */
@@ -131,16 +130,21 @@ export function networkStatements(name: string, body: NetworkInput | undefined, 
 /** Returns a device's statements. Without a body, they delete the device. */
 export function deviceStatements(name: string, body: DeviceInput | undefined, facts: SigningFacts): Statement[] {
   const value = body && valueOfDevice(body, body.address ?? facts.address ?? "");
-  const asNetworks = deviceNetworkStatements(name, value, facts.had_network === true);
   const subject: Subject = `device:${name}`;
   const { suspension } = facts;
-  if (value === undefined) return [{ subject, value }, ...asNetworks];
-  if (suspension === undefined) return [{ subject, ...signedPartsOfDevice(value) }, ...asNetworks];
+  if (value === undefined) return [{ subject, value }];
+  if (suspension === undefined) return [{ subject, ...signedPartsOfDevice(value) }];
   return [
     { subject, ...partsBesideSuspension(value, suspension !== null) },
     { subject: `suspension:${value.public_key}`, value: suspension ?? RESUMED },
-    ...asNetworks,
   ];
+}
+
+/** A suspended device's record has a fixed expiry in the past, and a resumed device's record has the note `resumes`. */
+function partsBesideSuspension(device: Omit<Device, "name">, isSuspended: boolean): Omit<Statement, "subject"> {
+  if (isSuspended) return signedPartsOfDevice({ ...device, expires_at: SUSPENDED_EXPIRY });
+  const { value, notes } = signedPartsOfDevice(device);
+  return { value, notes: { ...notes, resumes: true } };
 }
 
 /** Returns the statement of an item that has a single record. Without a value, it deletes the item. */
@@ -155,9 +159,9 @@ export function itemStatements(
 }
 
 /** The statements that sign the kept version of a conflict again. */
-export function dismissalStatements(subject: Subject, value: object | undefined, facts: SigningFacts): Statement[] {
+export function dismissalStatements(subject: Subject, value: object | undefined): Statement[] {
   const [type, name = ""] = subject.split(":");
-  if (type === "device") return deviceStatements(name, value as DeviceInput | undefined, facts);
+  if (type === "device") return deviceStatements(name, value as DeviceInput | undefined, {});
   if (type === "rule" && value !== undefined) return ruleStatements(name, value as RuleInput, {});
   if (type === "network" || type === "server" || type === "domain") return itemStatements(type, name, value);
   return [{ subject, ...(subject === DELEGATION && value ? signedPartsOf(DELEGATION_FIELDS, value) : { value }) }];
@@ -167,8 +171,8 @@ export function dismissalStatements(subject: Subject, value: object | undefined,
  * Whether the statement is a version of its subject. Other statements only accompany a rule or a device, and never
  * conflict.
  */
-export function isVersion({ subject, notes = {} }: Statement): boolean {
-  return !/^(proxy|issued):/.test(subject) && !("for_device" in notes);
+export function isVersion({ subject }: Statement): boolean {
+  return !/^(proxy|issued):/.test(subject);
 }
 
 /** Adds the basis to each statement, and appends the removals for a deletion and for the keys being revoked. */

@@ -6,6 +6,6 @@ test.each([
   ["device", { peer_id: "peer_1", public_key: "key", address: "10.213.0.9", groups: [] }],
   ["rule", { from: ["shop"], to: ["hq"] }],
 ] as const)("signing a %s again keeps its description, outside of the value", (type, value) => {
-  const [statement] = dismissalStatements(`${type}:one`, { ...value, description: "Lyon" }, {});
+  const [statement] = dismissalStatements(`${type}:one`, { ...value, description: "Lyon" });
   expect(statement).toEqual({ subject: `${type}:one`, value, notes: { about: { description: "Lyon" } } });
 });

@@ -142,25 +142,15 @@ describe("a poll of the gateways", () => {
   const refusal = (status: number) => new ApiError("", status, "", `refused with ${status}`);
 
   it("says why each silent gateway is missing", async () => {
-    const errorByName = new Map([
-      ["old", refusal(404)],
-      ["broken", refusal(409)],
-    ]);
+    const errorByName = new Map([["broken", refusal(409)]]);
     const ask = async ({ name }: GatewayPeer) => {
       if (errorByName.has(name)) throw errorByName.get(name);
       return measured(1_000);
     };
-    const peers = [
-      peer("a"),
-      peer("old"),
-      peer("broken"),
-      peer("off", { is_down: true }),
-      peer("pc", { has_dataplane: false }),
-    ];
+    const peers = [peer("a"), peer("broken"), peer("off", { is_down: true }), peer("pc", { has_dataplane: false })];
     const view = mergeTop(await createGatewayPoll({ ask, concurrency: 2, patienceMs: 60_000 })(peers), "cluster", 1);
-    expect(view.gateways.filter(isMissing).map(({ state }) => state)).toEqual(["outdated", "failed", "down"]);
+    expect(view.gateways.filter(isMissing).map(({ state }) => state)).toEqual(["failed", "down"]);
     expect(topNotes(view).map(({ text }) => text.split(/[.,]/)[0])).toEqual([
-      "old: it runs an older release: upgrade Arctic there",
       "broken: refused with 409",
       "off: it is down",
       "pc: it has no data plane",

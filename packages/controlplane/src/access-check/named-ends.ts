@@ -134,14 +134,14 @@ export function resolverVerdict(
   );
   const [gateway] = lan?.peer_ids ?? [];
   if (lan === undefined || gateway === undefined) return undefined;
-  const { name, ignoresNames } = gatewaysIn(peer.planSource())(gateway);
+  const { name, problem } = gatewaysIn(peer.planSource())(gateway);
   const refused = (text: string) =>
     lan.device === undefined || policy.access.check(traffic).rules.length > 0 ? undefined : { isAllowed: false, text };
   if (!needsResolvers(policy))
     return refused(
       `${name} runs no resolver, because the cluster has no names: add a server with arctic names add NAME ADDRESS`,
     );
-  if (ignoresNames !== false) return refused(`${name} has no resolver: upgrade Arctic there`);
+  if (problem !== undefined) return refused(problem);
   const isDns = traffic.port === 53 && (traffic.protocol === PROTOCOLS.udp || traffic.protocol === PROTOCOLS.tcp);
   return isDns
     ? { isAllowed: true, text: `the resolver of ${name} answers its own site at ${DEVICE_RESOLVER_ADDRESS}` }

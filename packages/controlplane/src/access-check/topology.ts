@@ -1,8 +1,7 @@
 import type { PeerId } from "@arctic/core";
-import { Access, capabilitiesOf, type Followed, followConnection, type Hop, type Traffic } from "@arctic/core/access";
+import { Access, type Followed, followConnection, type Hop, type Traffic } from "@arctic/core/access";
 import { formatAddress, type IpAddress } from "@arctic/core/cidr";
 import { atThisSite, decide, hostFactsOf, routeTableOf } from "@arctic/dataplane/internal/plan";
-import { policySeenBy } from "../compat/peers/old-peers.ts";
 import { gatewaysIn, planFromRegistry } from "../host-plan/plan-from-registry.ts";
 import { forwardingRules } from "../names/forwarding.ts";
 import { gatewayReportOf } from "../records/gateway-record.ts";
@@ -53,18 +52,13 @@ function hopAt(peer: RecordView, id: PeerId, nameOf: (address: IpAddress) => str
   const report = gatewayReportOf(peer, id);
   const self = { standing: peer.node.cluster.standing, provenAddresses: [] };
   const peerView: PlanSource["peerView"] = (one) => (one === own.self ? self : own.peerView(one));
-  const { links, needsProxy } = gatewaysIn(own)(id);
-  // A gateway that needs the proxy reads no reports, so it does not know the addresses of other gateways.
-  const reportOf = needsProxy ? () => ({ links: [], faults: [] }) : own.reportOf;
+  const { links } = gatewaysIn(own)(id);
   const isMember = peerView(id)?.standing === "member";
-  const policy = policySeenBy(peer, capabilitiesOf(peer.bodyOf(id)));
   const plan = planFromRegistry({
     ...own,
     self: id,
     resolver: id === own.self ? own.resolver : undefined,
-    policy,
     peerView,
-    reportOf,
     isMember,
     members: [],
     resolved: () => [],

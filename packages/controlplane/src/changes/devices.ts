@@ -49,8 +49,7 @@ export function planDevices(
 
   return paired.map(({ change, before }) => {
     const { name, value: input } = change;
-    const had_network = before?.name === name && before.network !== undefined;
-    if (input === null) return { change, before: renamed.has(before) ? undefined : before, facts: { had_network } };
+    if (input === null) return { change, before: renamed.has(before) ? undefined : before, facts: {} };
     const isReinstated = revocationToLift(peer, change) !== undefined;
     const address = input.address ?? before?.address ?? newAddress(name, input);
     const value = valueOfDevice(input, address);
@@ -68,7 +67,7 @@ export function planDevices(
       (suspension && suspension.expires_at !== stored?.expires_at) ||
       needsWrite({ policy }, `device:${name}`, before && signedPartOf(before), signed);
     if (!isWritten) return { change, before, after, facts: undefined };
-    const facts = { address, had_network, suspension, issued_file: renames && issuedFileOf(policy, renames) };
+    const facts = { address, suspension, issued_file: renames && issuedFileOf(policy, renames) };
     const reinstates = isReinstated || keysInUse.has(input.public_key);
     return { change, before, after, facts, reinstates, renames: renames?.name };
   });

@@ -7,7 +7,6 @@ import { networksOfDevice } from "@arctic/core/access";
 import { delegatedGroups, ENROLMENTS, enrolmentsFrom } from "@arctic/core/internal";
 import { memoized } from "../base/memoized.ts";
 import { deviceRangeOf } from "../checks/draft.ts";
-import { refusalsOfOldGateways } from "../compat/peers/old-peers.ts";
 import { fileSourceOf } from "../device-files/file-source.ts";
 import { freshFilesOf } from "../device-files/fresh-file.ts";
 import { outdatedReasons } from "../device-files/outdated.ts";
@@ -53,7 +52,6 @@ export function effectsAt(peer: RecordView, before: State, after: State, now: nu
     pingsGateways: peer.policy.pingsGateways,
     enrolledIn,
     outdatedFilesIn: (state) => outdatedFilesIn(peer, state, enrolledIn(state), now),
-    refusalsOf: (access) => refusalsOfOldGateways(peer, access),
   });
   const lists = Object.entries(all) as [string, unknown[]][];
   if (lists.every(([, list]) => list.length <= MAX_EFFECTS)) return all;

@@ -3,11 +3,9 @@
 import { droppedRestriction } from "@arctic/client/internal";
 import { valueOfNetwork, valueOfRule } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
-import type { PeerView } from "@arctic/core";
 import type { NamedServer } from "@arctic/core/access";
 import {
   Access,
-  capabilitiesOf,
   firstNames,
   firstNamesFor,
   hostsIn,
@@ -19,7 +17,6 @@ import {
 import { hostSelectedBy, selectorOfPeer } from "@arctic/core/internal";
 import { Refusal } from "../base/refusal.ts";
 import { type Edit, itemsAfter, untouched } from "../checks/draft.ts";
-import { gatewayReportOf } from "../records/gateway-record.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
 import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
 import { needsWrite } from "./statements.ts";
@@ -58,19 +55,12 @@ export function planNetworks(
  * Returns the network's names if they need a record, or else `undefined`. Throws Refusal if the network cannot have
  * this name.
  */
-function namingFor(
-  { peer, policy }: ChangeScene,
-  name: string,
-  first_name: string | undefined,
-): SigningFacts["naming"] {
+function namingFor({ policy }: ChangeScene, name: string, first_name: string | undefined): SigningFacts["naming"] {
   const former = policy.namesOf(first_name ?? name);
   if (first_name === undefined || (former.length >= MOST.names && !former.includes(name)))
     throw new Refusal("CONFLICT", `the name ${name} or its network was used too often: choose another one`);
   if (first_name === name && (former.at(-1) ?? name) === name) return undefined;
-  const outdated = peer.otherAgents().filter(({ peerId }) => !capabilitiesOf(peer.bodyOf(peerId)).knowsRenames);
-  if (outdated.length === 0) return { first_name, former: [...former] };
-  const names = outdated.map(({ peerId }) => peer.nameOf(peerId) || peerId).join(", ");
-  throw new Refusal("CONFLICT", `${names} would still know the network as ${first_name}: upgrade Arctic there first`);
+  return { first_name, former: [...former] };
 }
 
 function checkGateways({ peer, invited, joining }: ChangeScene, network: Network, before: Network | undefined): void {
@@ -80,17 +70,6 @@ function checkGateways({ peer, invited, joining }: ChangeScene, network: Network
   );
   if (stranger !== undefined)
     throw new Refusal("INVALID_REQUEST", `body.peer_ids: ${stranger} is not a member of this cluster; add it first`);
-  const outdated = network.peer_ids.find((id) => {
-    const report = gatewayReportOf(peer, id);
-    return report === undefined
-      ? peer.bodyOf(id)?.pegasus !== undefined && !capabilitiesOf(peer.bodyOf(id)).reportsSite
-      : !report.plan_level;
-  });
-  if (network.own_address && !before?.own_address && outdated !== undefined)
-    throw new Refusal(
-      "CONFLICT",
-      `${peer.nameOf(outdated)} cannot have an address of its own: upgrade Arctic there first`,
-    );
   const follower = network.peer_ids.find((id) => peer.isFollower(id));
   if (follower !== undefined)
     throw new Refusal(
@@ -125,9 +104,9 @@ export function planRules(
     if (dropped !== undefined)
       throw new Refusal(
         "CONFLICT",
-        `the rule ${name} has the field ${dropped}, which this request omits: upgrade the program that sent it, repeat the field, or set it to "never"`,
+        `the rule ${name} has the field ${dropped}, which this request omits: repeat the field, or set it to "never"`,
       );
-    const opens_gateways = opensGateways(scene, access, { ...change.value, name }, before) || undefined;
+    const opens_gateways = opensGateways(access, { ...change.value, name }, before) || undefined;
     const value = {
       ...valueOfRule({ ...change.value, opens_gateways }),
       proxy: change.value.proxy === false ? false : undefined,
@@ -143,30 +122,22 @@ export function planRules(
   });
 }
 
-/** Maps each gateway's name among the selectors to the selector with its id, unless an agent would not understand that. */
+/** Maps each gateway's name among the selectors to the selector with its id. */
 function gatewayIdsIn({ peer }: ChangeScene, access: Access, selectors: readonly string[]): [string, string][] {
-  const named = selectors.flatMap((selector): [string, string][] => {
+  return selectors.flatMap((selector): [string, string][] => {
     const isGateway = access.select(selector).isGateway && peer.policy.access.select(selector).isGateway;
     const host = isGateway ? hostSelectedBy(selector, access.hosts) : undefined;
     return host === undefined ? [] : [[selector, selectorOfPeer(host.peer_id)]];
   });
-  const isKnown = ({ peerId }: PeerView) => capabilitiesOf(peer.bodyOf(peerId)).knowsGatewayIds;
-  return named.length > 0 && peer.otherAgents().every(isKnown) ? named : [];
 }
 
 /**
  * Unless the request decides, a rule opens gateways from the moment that it gains an address which is a gateway's, or may
- * turn out to be. Other edits keep the field, so a rule from an earlier release opens nothing. Throws Refusal.
+ * turn out to be. Other edits keep the field.
  */
-function opensGateways(scene: ChangeScene, access: Access, rule: Rule, before: Rule | undefined): boolean {
+function opensGateways(access: Access, rule: Rule, before: Rule | undefined): boolean {
   if (rule.opens_gateways !== undefined) return rule.opens_gateways;
-  if (before?.opens_gateways) {
-    if (!scene.leavesGatewaysClosed(rule.name)) return true;
-    throw new Refusal(
-      "CONFLICT",
-      `the rule ${rule.name} opens a gateway, and this request would close it: upgrade the program that sent it`,
-    );
-  }
+  if (before?.opens_gateways) return true;
   const mayBeGateway = (selector: string): boolean => {
     const selection = access.select(selector);
     if (selection.isGateway || hostsIn(selection).length === 0) return false;
@@ -174,7 +145,5 @@ function opensGateways(scene: ChangeScene, access: Access, rule: Rule, before: R
       access.gatewaysNamedIn([selector]).length > 0 || selection.networks.some((one) => access.hasUnknownGateway(one))
     );
   };
-  return (
-    rule.to.some((one) => !before?.to.includes(one) && mayBeGateway(one)) && !scene.leavesGatewaysClosed(rule.name)
-  );
+  return rule.to.some((one) => !before?.to.includes(one) && mayBeGateway(one));
 }

@@ -18,14 +18,6 @@ export interface ChangeScene {
   readonly joining: ReadonlySet<PeerId>;
   /** The devices in the caller's signed records. Another agent may have chosen their addresses. */
   readonly signedDevices: () => readonly Device[];
-  /** False if the caller has signed its records without the suspension that the agent asked for. */
-  readonly signsSuspensions: () => boolean;
-  /** True if the caller has signed this rule without `opens_gateways`. */
-  readonly leavesGatewaysClosed: (rule: string) => boolean;
-  /** True if the caller has signed the delegation without `max_age_seconds`. */
-  readonly omitsMaxAge: () => boolean;
-  /** Whether the caller's command is a resumption. */
-  readonly isResuming: boolean;
 }
 
 /** A valid change. */

@@ -3,7 +3,7 @@
 import { DELEGATION_DEFAULTS } from "@arctic/client";
 import { valueOfDelegation } from "@arctic/client/schema";
 import { canonicalJson, type PeerId } from "@arctic/core";
-import { capabilitiesOf, type Delegation, type Policy } from "@arctic/core/access";
+import type { Delegation, Policy } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { DELEGATION } from "@arctic/core/internal";
 import { jsonFromBody } from "../base/json-body.ts";
@@ -45,7 +45,7 @@ export function planDelegation(
       "networks overlap all usual ranges for devices: set one with arctic devices range CIDR",
     );
   checkAddresses(range);
-  const { max_age_seconds = chosenMaxAge(scene, before) } = change.value;
+  const { max_age_seconds = (before ?? DELEGATION_DEFAULTS).max_age_seconds } = change.value;
   const after = valueOfDelegation({ ...change.value, max_age_seconds }, range);
   for (const { peer_id } of after.gateways)
     if (before?.gateways.some((one) => one.peer_id === peer_id) !== true) checkNewGateway(scene, peer_id);
@@ -57,21 +57,10 @@ export function planDelegation(
   };
 }
 
-function chosenMaxAge(scene: ChangeScene, before: Delegation | undefined): number | undefined {
-  if (!scene.omitsMaxAge()) return (before ?? DELEGATION_DEFAULTS).max_age_seconds;
-  if (before?.max_age_seconds === undefined) return undefined;
-  throw new Refusal(
-    "CONFLICT",
-    "sign-ins have a maximum age, and this request would remove it: upgrade the program that sent it",
-  );
-}
-
 function checkNewGateway({ peer, joining }: ChangeScene, id: PeerId): void {
   if (joining.has(id)) return;
   const fault = gatewayFault(peer, id);
   if (fault !== undefined) throw new Refusal("CONFLICT", `people cannot sign in there: ${faultText(fault)}`);
-  if (!capabilitiesOf(peer.bodyOf(id)).knowsNames)
-    throw new Refusal("CONFLICT", `${peer.nameOf(id)} is too old to enrol devices: upgrade Arctic there`);
 }
 
 /** A person may be blocked before the first sign-in, so the id need not be known. */

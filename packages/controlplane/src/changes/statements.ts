@@ -34,10 +34,28 @@ export function knowledgeFor({ policy, identity }: RecordView, statements: reado
 }
 
 /**
+ * Finds the record of each of a change's statements among the signed records, in whatever order those are. The result ends
+ * before the first statement without a record.
+ */
+export function recordsFor(
+  peer: RecordView,
+  statements: readonly Statement[],
+  signed: readonly SignedRecord[],
+): SignedRecord[] {
+  const records: SignedRecord[] = [];
+  for (const statement of statements) {
+    const record = signed.find((one) => isRecordOf(peer, one, statement, records));
+    if (record === undefined) break;
+    records.push(record);
+  }
+  return records;
+}
+
+/**
  * Whether a record says exactly what the statement says, and is the latest record of its subject.
  * @param signed the earlier records of the same change
  */
-export function isRecordOf(
+function isRecordOf(
   peer: RecordView,
   record: SignedRecord,
   statement: Statement,

@@ -11,7 +11,7 @@ import type { ChangeScene, Planned } from "./planned.ts";
 
 /**
  * Returns the suspension that a device has after an edit: `null` to end it, and `undefined` to write none.
- * Throws Refusal if the edit would end a suspension by accident.
+ * Throws Refusal if a resumed device's expiry is unknown.
  * @param suspends whether the change set suspends or resumes the device. `undefined` if it does neither.
  */
 export function suspensionAfter(
@@ -23,21 +23,15 @@ export function suspensionAfter(
   const { policy } = scene;
   const stored = policy.suspensions.get(after.public_key) ?? policy.suspensions.get(before?.public_key ?? "");
   const wasSuspended = stored !== undefined || (before !== undefined && isSuspended(before));
-  const staysSuspended = suspends ?? (isSuspended(after) || (wasSuspended && !scene.isResuming));
+  const staysSuspended = suspends ?? (isSuspended(after) || wasSuspended);
   const hasRecord = stored !== undefined || isSuspending(policy.recordOf(`suspension:${after.public_key}`));
   if (!staysSuspended && isSuspended(after))
     throw new Refusal(
       "CONFLICT",
       `the expiry of ${after.name} is unknown: arctic devices resume ${after.name} --expires TIME`,
     );
-  if (!staysSuspended) return (wasSuspended || hasRecord) && scene.signsSuspensions() ? null : undefined;
-  if (scene.signsSuspensions())
-    return { expires_at: (isSuspended(after) ? (stored ?? before ?? after) : after).expires_at };
-  if (isSuspended(after)) return undefined;
-  throw new Refusal(
-    "CONFLICT",
-    `the device ${after.name} is suspended, and this client is too old to change its expiry meanwhile: upgrade the client, or first run arctic devices resume ${after.name}`,
-  );
+  if (!staysSuspended) return wasSuspended || hasRecord ? null : undefined;
+  return { expires_at: (isSuspended(after) ? (stored ?? before ?? after) : after).expires_at };
 }
 
 /** @param devices the set's changes of devices. Such a change also carries its device's suspension. */
@@ -72,6 +66,6 @@ export function planSuspensions(
     const after = { ...device, expires_at: (stored ?? device).expires_at };
     const suspension = suspensionAfter(scene, device, after, value !== null);
     const signed = fieldsOf(POLICY_FIELDS.device, after) as DeviceInput;
-    return { change, facts: { device: signed, suspension, had_network: device.network !== undefined } };
+    return { change, facts: { device: signed, suspension } };
   });
 }

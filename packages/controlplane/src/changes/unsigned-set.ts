@@ -3,13 +3,14 @@
 import { setSizeOf, statementsOf, statementsOfSet } from "@arctic/client/internal";
 import type { SigningFacts, Statement } from "@arctic/client/signing";
 import { LIMITS, type SignedRecord } from "@arctic/core";
-import { policyBody, type Subject } from "@arctic/core/access";
+import { policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
+import { isShadow } from "@arctic/core/internal";
 import { jsonBytesOf } from "../base/json-body.ts";
 import { Refusal } from "../base/refusal.ts";
 import { written } from "../checks/draft.ts";
 import type { RecordView } from "../records/view.ts";
 import type { Planned } from "./planned.ts";
-import { isRecordOf, knowledgeFor } from "./statements.ts";
+import { knowledgeFor, recordsFor } from "./statements.ts";
 import type { ChangePlan } from "./validate.ts";
 
 /** The records that a valid change set needs. */
@@ -47,25 +48,31 @@ function factsOf(peer: RecordView, planned: Planned, keptKeys: ReadonlySet<strin
   return { ...facts, knowledge: { origin, basis_by_subject: Object.fromEntries(bases), ended_keys: endedKeys } };
 }
 
-/** Returns the first subject whose statement the records do not match. */
+/**
+ * Returns the first subject whose statement has no record. Peers wait for as many records as a set names, so a set is stored
+ * whole, and may have no further records except shadows.
+ */
 export function firstMismatch(
   peer: RecordView,
   groups: Unsigned["groups"],
   records: readonly SignedRecord[],
 ): Subject | "the policy" | undefined {
-  const setSize = setSizeOf(groups);
+  const setSize = setSizeOf(groups) && records.length;
   const [first] = records;
   const isOfSet = (record: SignedRecord & { readonly set_size?: unknown }) =>
     record.owner === first?.owner && record.version === first.version && record.set_size === setSize;
-  if (records.length !== groups.flat().length || !records.every(isOfSet)) return "the policy";
-  let at = 0;
+  const meant = records.filter((record) => !isShadow(record));
+  if (meant.length !== groups.flat().length || !records.every(isOfSet)) return "the policy";
+  const byTarget = Map.groupBy(meant, ({ id }) => targetOf(policySubjectOf(id)));
   for (const group of groups) {
-    const own = records.slice(at, at + group.length);
-    at += group.length;
-    const wrong = group.find(
-      (statement, index) => !isRecordOf(peer, own[index] as SignedRecord, statement, own.slice(0, index)),
-    );
-    if (wrong !== undefined) return wrong.subject;
+    const candidates = group.flatMap(({ subject }) => byTarget.get(targetOf(subject)) ?? []);
+    const missing = group[recordsFor(peer, group, candidates).length];
+    if (missing !== undefined) return missing.subject;
   }
   return undefined;
+}
+
+/** The subject without a removal's origin, which may be another member. */
+function targetOf(subject: string): string {
+  return subject.split(":", 2).join(":");
 }

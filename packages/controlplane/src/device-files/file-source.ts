@@ -2,7 +2,7 @@
 
 import type { PeerId } from "@arctic/core";
 import type { AnyDevice, Delegation, Device, DeviceSettings, Failover, ForwardedDomain } from "@arctic/core/access";
-import { type Access, capabilitiesOf, failoverOf } from "@arctic/core/access";
+import { type Access, failoverOf } from "@arctic/core/access";
 import { memoized } from "../base/memoized.ts";
 import { hasNames, hasResolverInFile } from "../host-plan/plan-resolver.ts";
 import { announcedKeysOf, deviceServiceOf } from "../records/device-service.ts";
@@ -33,11 +33,9 @@ export function fileSourceOf(peer: RecordView, policy: PolicyView, range: string
   };
 }
 
-/** Whether a device's file names its gateway's resolver by default. Each gateway to which it may fail over must have one. */
+/** Whether a device's file names its gateway's resolver by default. */
 function usesResolver(peer: RecordView, policy: PolicyView, device: Device): boolean {
-  if (!hasNames(policy) && !hasResolverInFile(peer.policy, device)) return false;
-  const gateways = failoverOf(policy.failovers, device.peer_id)?.peer_ids ?? [device.peer_id];
-  return gateways.every((id) => capabilitiesOf(peer.bodyOf(id)).knowsNames);
+  return hasNames(policy) || hasResolverInFile(peer.policy, device);
 }
 
 function gatewayOf(peer: RecordView, policy: PolicyView, id: PeerId): DeviceGateway | undefined {

@@ -42,7 +42,7 @@ export function rollbackPlan(
       const isHeir = peers.some((peer) => isEnded(peer) && successor(peer.id) === id);
       const undone = own.filter((change) => !(isHeir && isRenameTo(present.settings.name, change)));
       want(type, id, withChangesUndone(present.settings, undone));
-    } else if (!isUndoable(type, state)) {
+    } else if (!isUndoable(type)) {
       const lasting = own.filter(({ action }) => type !== "peer" || action !== "changed");
       notes.push(...lasting.map(({ summary }) => `not undone: ${summary}`));
     } else if (resourceOf(type)?.isLock) {
@@ -68,7 +68,7 @@ export function rollbackPlan(
   const subjects = [...wantedByKey.values()];
   const steps = diffToStored(state, {
     subjects,
-    emptyGroups: state.isComplete ? unknownNames({ ...state, subjects }, changes) : [],
+    emptyGroups: unknownNames({ ...state, subjects }, changes),
   });
   // Keep a service that the operator may have recreated by hand for a site's new host.
   const isStandIn = ({ type, present, wanted }: Step) =>
@@ -82,10 +82,8 @@ function isRenameTo(name: unknown, { before, after }: Change): boolean {
   return before?.name !== name && after?.name === name;
 }
 
-function isUndoable(type: string, { isComplete = false }: State): boolean {
-  const resource = resourceOf(type);
-  if (resource === undefined || type === "revoked_key") return type === "service";
-  return isComplete || !(resource.isLock || type === "range" || type === "delegation");
+function isUndoable(type: string): boolean {
+  return type === "service" || (resourceOf(type) !== undefined && type !== "revoked_key");
 }
 
 /** Returns the names in the rules that select nothing, and that no undone change is about. They were empty groups. */

@@ -20,7 +20,6 @@ import {
   type Policy,
   pairsOf,
   type Rule,
-  rulesAsCarried,
   type SelectedMatch,
   type Site,
   twinAddresses,
@@ -59,11 +58,7 @@ export function planFromAccess(
     (one) => one.device === undefined && one.peer_ids.every(isAwaited) && gatewaysEverOf?.(one).every(isAwaited),
   );
   const facts = access.networks.map((network) =>
-    network.peer_ids.map((peer) => [
-      gateways(peer).needsProxy,
-      gateways(peer).knowsDevices,
-      hostRoutesInto(network, peer, gateways),
-    ]),
+    network.peer_ids.map((peer) => hostRoutesInto(network, peer, gateways)),
   );
   const forwarding = forwardingRules(access, domains, gateways);
   const key = JSON.stringify([self, facts, forwarding, pingsGateways, pending.map(({ name }) => name)]);
@@ -73,7 +68,7 @@ export function planFromAccess(
   return plan;
 }
 
-const UNREPORTED = { name: "", needsProxy: false, links: [], faults: [] };
+const UNREPORTED = { name: "", links: [], faults: [] };
 
 /** Returns the part of the plan for this host's devices, or `undefined` if it has no devices. */
 export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, self: PeerId): PlanAccess["devices"] {
@@ -142,7 +137,7 @@ function derive(
   const isOwn = ({ peer_ids }: Site) => peer_ids.includes(self);
   const own = access.networks.filter(isOwn);
   if (own.length === 0) return { services: [] };
-  const rules = [...rulesAsCarried(access, gateways), ...forwarding.map((rule) => access.resolve(rule))];
+  const rules = [...access.rules, ...forwarding.map((rule) => access.resolve(rule))];
   const matches = matchesAt(rules, new Set(own));
   const all = [...matches, ...hostMatches(access, rules, self, pingsGateways)];
   const selections = [...new Set(all.flatMap(({ from, to }) => [from, to]))];
@@ -222,7 +217,7 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId,
       for (const [rank, exit] of to.peer_ids.entries()) {
         if (entry !== self && exit !== self) continue;
         const leg = { name: to.name, entry, exit, isMasked: to.masquerade || to.isInternet || isTakenAt(exit, from) };
-        const isShared = to.device !== undefined && gateways(entry).knowsDevices && gateways(exit).knowsDevices;
+        const isShared = to.device !== undefined;
         const id = serviceIdOf({ ...leg, name: isShared ? ALL_DEVICES : (to.first_name ?? to.name) });
         const service = serviceById.get(id) ?? { ...serviceOf(id, leg, self), ...(isShared && { name: "devices" }) };
         const route = {
@@ -235,8 +230,8 @@ function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId,
         for (const dest_cidr of hostRoutesInto(to, exit, gateways))
           hostRoutes.push({ service, route: { ...route, dest_cidr } });
       }
-  // Add host routes, so that each gateway decides about its own addresses. They come last, so that the other routes
-  // have the same ids on a peer that derives no host routes.
+  // Add host routes, so that each gateway decides about its own addresses. They come last: both ends must number
+  // the other routes alike, even while they know different addresses.
   for (const { service, route } of hostRoutes) service.routes.push({ route_id: service.routes.length + 1, ...route });
   return [...serviceById.values()];
 }

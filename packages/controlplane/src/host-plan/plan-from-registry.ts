@@ -9,7 +9,7 @@ import {
   type PeerId,
   type ServiceBody,
 } from "@arctic/core";
-import { approvedRoutes, failoverOf, type Gateways, gatewaysFrom, type Policy } from "@arctic/core/access";
+import { approvedRoutes, failoverOf, type Gateways, gatewaysFrom, isOutdated, type Policy } from "@arctic/core/access";
 import { isDnsName } from "@arctic/core/internal";
 import type { NetworkPlan, PlanAccess, PlanPeer, PlanService } from "@arctic/dataplane/internal/plan";
 import { deviceServiceOf } from "../records/device-service.ts";
@@ -118,7 +118,7 @@ export function gatewaysIn({ peerRecord, peerView, reportOf }: PlanSource): Gate
 function relaysAmong(source: PlanSource, members: readonly PeerId[]): PeerId[] {
   const relays = members.filter((peer) => {
     const body = peerBody(source, peer);
-    return body?.is_relay === true && body.pegasus !== undefined;
+    return body?.is_relay === true && body.pegasus !== undefined && !isOutdated(body);
   });
   return relays.sort().slice(0, MAX_RELAYS);
 }
@@ -216,16 +216,17 @@ function refusalOf(source: PlanSource, role: "entry" | "exit", other: PeerId): s
   if (standing !== "member") return `the ${end} peer ${other} is not a member of this cluster`;
   const body = peerBody(source, other);
   if (body === undefined) return `the record of the ${end} peer ${other} has not arrived yet`;
+  if (isOutdated(body)) return `the ${end} peer ${body.name} is too old to carry traffic: upgrade it to 0.8 first`;
   if (body.pegasus === undefined && body.tunnel === undefined) {
     return `the ${end} peer ${body.name} runs no data plane: start arctic-dataplane there`;
   }
   return undefined;
 }
 
-/** Only members are in a plan. A service with any other peer refuses traffic. */
+/** Only members that are not outdated are in a plan. A service with any other peer refuses traffic. */
 function planPeer(source: PlanSource, peer: PeerId, isRelay: boolean): PlanPeer | undefined {
   const body = peerBody(source, peer);
-  if (body === undefined || !isMember(source, peer)) return undefined;
+  if (body === undefined || !isMember(source, peer) || isOutdated(body)) return undefined;
   return {
     peer_id: peer,
     name: body.name,

@@ -2,7 +2,7 @@
 import type { PeerId } from "@arctic/core";
 import type { Access, ForwardedDomain, Gateways, Rule, Site } from "@arctic/core/access";
 import { formatAddress, type IpAddress, parseAddress, parseCidr } from "@arctic/core/cidr";
-import { type Fault, fault, faultKey } from "@arctic/core/faults";
+import { type Fault, fault } from "@arctic/core/faults";
 import { answersItself, ownAddressesIn } from "@arctic/core/internal";
 
 /** An address as rules see it, and the network that contains it. */
@@ -35,7 +35,7 @@ function addressesOf({ servers }: Access, target: string): readonly string[] | u
   return parseAddress(target) === undefined ? servers.find(({ name }) => name === target)?.addresses : [target];
 }
 
-/** Returns the gateways of the cluster's networks and devices. Each of them has a resolver, unless it ignores names. */
+/** Returns the gateways of the cluster's networks and devices. Each of them has a resolver. */
 export function gatewayIdsOf({ networks }: Access): PeerId[] {
   return [...new Set(networks.filter(({ isInternet }) => !isInternet).flatMap(({ peer_ids }) => peer_ids))].sort();
 }
@@ -65,9 +65,7 @@ export function mappingOffsetOf({ cidr, addresses }: Site): bigint {
  */
 export function forwardingRules(access: Access, domains: readonly ForwardedDomain[], gateways: Gateways): Rule[] {
   if (domains.length === 0) return [];
-  const from = [...addressesByGateway(access, gateways)].flatMap(([peer, own]) =>
-    gateways(peer).ignoresNames ? [] : own.map(hostSelectorOf),
-  );
+  const from = [...addressesByGateway(access, gateways).values()].flat().map(hostSelectorOf);
   return domains.map((domain) => ({
     name: domain.name,
     from,
@@ -98,22 +96,13 @@ export function faultsOfDomain(access: Access, domain: ForwardedDomain, gateways
   if (found !== undefined) return [found];
   if (answersItself(domain)) return [];
   const servers = forwardersOf(access, domain);
-  const outdated = servers.flatMap(({ address, lan }) =>
-    lan.peer_ids
-      .map(gateways)
-      .filter(({ ignoresNames }) => ignoresNames)
-      .map(({ name }) =>
-        fault("domain_unusable", { cause: "gateway_outdated", gateway: name, address: formatAddress(address) }),
-      ),
-  );
   const ownByGateway = addressesByGateway(access, gateways);
   const canAsk = (peer: PeerId): boolean =>
     servers.some(({ address, lan }) => {
       const isOwnLan = lan.peer_ids.includes(peer) && lan.device === undefined;
       return isOwnLan || ownByGateway.get(peer)?.some((own) => own.address.family === address.family);
     });
-  const stranded = gatewayIdsOf(access)
-    .filter((peer) => gateways(peer).ignoresNames === false && gateways(peer).links.length > 0 && !canAsk(peer))
+  return gatewayIdsOf(access)
+    .filter((peer) => gateways(peer).problem === undefined && gateways(peer).links.length > 0 && !canAsk(peer))
     .map((peer) => fault("domain_unusable", { cause: "gateway_without_address", gateway: gateways(peer).name }));
-  return [...new Map([...outdated, ...stranded].map((one) => [faultKey(one), one])).values()];
 }

@@ -5,7 +5,6 @@
 
 import type { Network, Overview, Peer, Report } from "@arctic/client/schema";
 import { isSuspended } from "@arctic/core/access";
-import { hasUnknownUse } from "../compat/old-reports.ts";
 import { type ClusterView, problemsOf } from "../problems/cluster-problems.ts";
 import { isAgent } from "../resources/configuration.ts";
 
@@ -66,7 +65,7 @@ export function networkState({ overall_state, state, peer_ids }: Network, peers:
   return gateways.some((peer) => peer?.is_unknown === true) ? "unknown" : "inactive";
 }
 
-/** Returns the state that users see. Older clients refuse a third value in `state`, so the API has a flag instead. */
+/** Returns the state that users see. The API has only two values in `state`, and a flag for the third. */
 export function siteState({ state, is_unknown }: Overview["sites"][number]): "up" | "down" | "unknown" {
   return is_unknown === true ? "unknown" : state;
 }
@@ -96,8 +95,7 @@ function siteOf(peer: Peer, link: Link | undefined, peers: readonly Peer[]): Ove
 function unlinkedText({ state }: Peer, link: Link | undefined): string {
   const { condition, flows_open = 0 } = link ?? {};
   if (condition === "busy" || condition === "lossy" || (flows_open > 0 && condition !== "broken")) return "in use";
-  if (state === "unreachable") return "none from here";
-  return hasUnknownUse(link) ? "unknown" : "unused";
+  return state === "unreachable" ? "none from here" : "unused";
 }
 
 function worstFirst<T extends { readonly name: string; readonly state: string }>(items: readonly T[]): T[] {

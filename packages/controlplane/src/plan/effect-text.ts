@@ -4,23 +4,13 @@ import type { ChangeEffects } from "@arctic/client/schema";
 
 const MAX_NAMES = 10;
 
-export function effectWarnings({
-  broken,
-  locked_out,
-  outdated_files,
-  refusing_gateways,
-  rerouted = [],
-}: ChangeEffects): string[] {
+export function effectWarnings({ broken, locked_out, outdated_files, rerouted = [] }: ChangeEffects): string[] {
   const locked = locked_out.map(({ device, person }) => (person === undefined ? device : `${device} (${person})`));
   const byReason = Map.groupBy(outdated_files, ({ reason }) => reason);
   return [
     ...(locked.length === 0 ? [] : [`This locks out ${shortNames(locked)}.`]),
     ...rerouted.map(({ text, is_cut }) => (is_cut ? `Warning: ${text}` : `Note: ${text}.`)),
     ...broken.map((text) => `Warning: ${text}`),
-    ...refusing_gateways.map(
-      ({ gateway, rule, reason }) =>
-        `Warning: ${gateway} would refuse traffic that the rule ${rule} allows, because ${reason}. Upgrade Arctic there.`,
-    ),
     ...[...byReason].map(([reason, files]) =>
       outdatedFileText(
         files.map(({ device }) => device),

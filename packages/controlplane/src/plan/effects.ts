@@ -25,7 +25,6 @@ export interface Surroundings {
   /** Returns the enrolled devices that count in a state. */
   enrolledIn?(state: State): readonly AnyDevice[];
   outdatedFilesIn?(state: State): ChangeEffects["outdated_files"];
-  refusalsOf?(access: Access): ChangeEffects["refusing_gateways"];
 }
 
 export const NO_EFFECTS: ChangeEffects = {
@@ -39,7 +38,7 @@ export const NO_EFFECTS: ChangeEffects = {
 
 /** A rename has no effect. */
 export function effects(present: State, after: State, surroundings: Surroundings): ChangeEffects {
-  const { now, limit, gateways, pingsGateways = true, outdatedFilesIn, refusalsOf } = surroundings;
+  const { now, limit, gateways, pingsGateways = true, outdatedFilesIn } = surroundings;
   const before = underNewNames(present, after);
   // A placeholder must have the same address in both states.
   const groups = new Set([before, after].flatMap(({ delegatedGroups = [] }) => delegatedGroups));
@@ -58,7 +57,7 @@ export function effects(present: State, after: State, surroundings: Surroundings
     broken: brokenRules(was.access, is.access, after),
     locked_out: lockedOut(before, after, surroundings),
     outdated_files: added(outdatedFilesIn?.(before), outdatedFilesIn?.(after)),
-    refusing_gateways: added(refusalsOf?.(was.access), refusalsOf?.(is.access)),
+    refusing_gateways: [],
   };
 }
 

@@ -32,7 +32,7 @@ export interface Step {
  */
 export function diff(present: State, wanted: State): Step[] {
   const presentByKey = new Map(present.subjects.map((subject) => [keyOf(subject), subject]));
-  const subjects = present.isComplete ? withSuspensionsApart(wanted.subjects, presentByKey) : wanted.subjects;
+  const subjects = withSuspensionsApart(wanted.subjects, presentByKey);
   const wantedKeys = new Set(subjects.map(keyOf));
   const gone = present.subjects.filter(
     (subject) => !wantedKeys.has(keyOf(subject)) && !resourceOf(subject.type)?.isLock,
@@ -64,7 +64,7 @@ export function diff(present: State, wanted: State): Step[] {
 /** Like {@link diff}, for subjects that were in force before: in the history, or in another cluster. */
 export function diffToStored(present: State, stored: State): Step[] {
   return diff(present, stored).map((step) =>
-    present.isComplete && resourceOf(step.type)?.offByField ? { ...step, isRestoring: true } : step,
+    resourceOf(step.type)?.offByField ? { ...step, isRestoring: true } : step,
   );
 }
 

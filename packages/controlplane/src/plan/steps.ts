@@ -8,7 +8,7 @@ import type { Configuration } from "../resources/configuration.ts";
 import { grantsAccess } from "../resources/grants.ts";
 import { clusterDomainIn } from "../resources/table.ts";
 import type { Step } from "./planner.ts";
-import { apply, isChanging, rankOf, selectorsOf } from "./planner.ts";
+import { apply, isChanging, rankOf } from "./planner.ts";
 
 export interface Plan {
   readonly steps: readonly Step[];
@@ -19,23 +19,7 @@ export interface Plan {
 /** Returns the steps that change something, in an order that the agents accept. */
 export function inOrder(steps: readonly Step[]): Step[] {
   const isCreation = ({ present }: Step) => Number(present === undefined);
-  return withRulesRecreated(steps.filter(isChanging)).sort(
-    (a, b) => rankOf(a) - rankOf(b) || isCreation(a) - isCreation(b),
-  );
-}
-
-/** Deletes and recreates the rules that name a deleted network, so that the steps also succeed one by one. */
-export function withRulesRecreated(steps: readonly Step[]): Step[] {
-  const deleted = steps
-    .filter((step) => kindOf(step) === "delete network")
-    .map(({ present }) => present?.settings.name);
-  return steps
-    .flatMap((step) => {
-      const { present, ...creation } = step;
-      const isInTheWay = present && step.wanted && selectorsOf(present).some((name) => deleted.includes(name));
-      return isInTheWay ? [{ type: step.type, present }, creation] : step;
-    })
-    .sort((a, b) => rankOf(a) - rankOf(b));
+  return steps.filter(isChanging).sort((a, b) => rankOf(a) - rankOf(b) || isCreation(a) - isCreation(b));
 }
 
 function kindOf({ type, present, wanted }: Step): string {

@@ -3,7 +3,6 @@
  * `@arctic/core/faults`. docs/tasks/troubleshooting.md lists the same codes.
  */
 import { type Fault, type FaultCode, faultText } from "@arctic/core/faults";
-import { withOldFactsRead } from "../compat/fault-detail.ts";
 
 /** `failing`: some traffic or some change does not work. `note`: nothing has to be done now. */
 export type Severity = "failing" | "warning" | "note";
@@ -118,7 +117,7 @@ const ROWS = {
   disk_low: note(ofHost),
   capability_missing: note(ofHost),
   optional_module_missing: note(ofHost),
-  /** A fault from a peer before 0.4, which has no codes, or a fault with a code from a later version. */
+  /** A fault with a code from a later version, or the number of faults that did not fit into a report. */
   reported: warning(ofHost),
   // Paths between two hosts
   no_link: failing((facts, why) => ofHost(facts, facts.cause === "relay_needed" ? why : `TCP is not carried: ${why}`)),
@@ -133,9 +132,7 @@ const ROWS = {
   license_exceeded: warning(alone, OF_CLUSTER),
   licenses_differ: warning(alone, OF_CLUSTER),
   versions_differ: warning(alone),
-  peers_outdated: warning(alone),
-  resolvers_missing: warning(alone),
-  enrolments_refused: warning(alone),
+  peers_outdated: failing(alone),
   approvals_off: warning(alone),
   same_name: warning(alone),
   // Networks, rules and services
@@ -151,7 +148,6 @@ const ROWS = {
   rule_network_unusable: warning(ofRule),
   rule_target_hidden: warning(ofRule),
   rule_gateway_closed: warning(ofRule),
-  rule_keeps_proxy: warning(ofRule),
   rule_ipv6_bypass: warning(ofRule),
   server_unusable: warning(ofServer),
   domain_unusable: failing(ofDomain),
@@ -176,7 +172,7 @@ function entryFor(code: ProblemKind): Entry {
   const { naming, ...entry } = ROWS[code];
   const text = (facts: Facts) => {
     const present = Object.entries(facts).filter(([, value]) => value !== undefined);
-    return naming(facts, faultText(withOldFactsRead({ code, facts: Object.fromEntries(present) as Fault["facts"] })));
+    return naming(facts, faultText({ code, facts: Object.fromEntries(present) as Fault["facts"] }));
   };
   return { ...entry, text };
 }

@@ -12,13 +12,7 @@ import type {
   Service,
 } from "@arctic/client/schema";
 import { type Fault, fault, faultKey } from "@arctic/core/faults";
-import { withDetail } from "../compat/fault-detail.ts";
-import {
-  isUnflaggedCutOff,
-  uncodedFaultsOfNetwork,
-  uncodedFaultsOfPeer,
-  uncodedFaultsOfRule,
-} from "../compat/old-reports.ts";
+import { withDetail } from "../records/fault-detail.ts";
 import { entryOf } from "./catalog.ts";
 import {
   CLUSTER,
@@ -85,7 +79,7 @@ function peersDown({ peers, networks, services }: ClusterView): ProblemWithCause
   const self = peers.find(({ is_local }) => is_local);
   const down = peers.filter(({ is_down, is_unknown }) => is_down === true && is_unknown !== true);
   const ids = new Set<string>(down.map(({ id }) => id));
-  if (self?.is_cut_off ?? isUnflaggedCutOff(peers)) {
+  if (self?.is_cut_off) {
     const [hub, ...others] = peers.filter(({ is_unknown, last_seen_at }) => is_unknown && last_seen_at !== undefined);
     const facts: Fault["facts"] = hub !== undefined && others.length === 0 ? { hub: ofPeer(hub).name } : {};
     return [
@@ -152,14 +146,14 @@ function hostFaults({ peers, reports = [] }: ClusterView): ProblemWithCauses[] {
 /** Returns a peer's faults. */
 function faultsOf(peer: Peer, report: Report | undefined): readonly Fault[] {
   const idle = peer.has_dataplane || peer.name === "" ? [] : [fault("no_dataplane")];
-  return [...idle, ...(report?.problems ?? peer.faults ?? uncodedFaultsOfPeer(peer, report))];
+  return [...idle, ...(report?.problems ?? peer.faults)];
 }
 
 function silentPeers({ silent = [] }: ClusterView): ProblemWithCauses[] {
   return silent.flatMap(({ peer, reason, needsOperator }) => {
     if (peer.is_down === true || peer.is_unknown === true) return [];
     const found = needsOperator ? fault("peer_not_asked") : fault("peer_silent", { error: reason });
-    return problemOf(ofPeer(peer), withDetail(found));
+    return problemOf(ofPeer(peer), withDetail(found), { explainedBy: [hostKey(peer.id)] });
   });
 }
 
@@ -169,33 +163,34 @@ function versions({ peers, access }: ClusterView): ProblemWithCauses[] {
   const namesOf = (all: readonly { name: string }[]) => all.map(({ name }) => name).join(", ");
   const list = [...byVersion].map(([version, group]) => `${version} on ${namesOf(group)}`).join("; ");
   const outdated = access?.outdated_peers ?? [];
-  const refusing = access?.gateways_without_enrolments ?? [];
+  const explains = outdated.map(({ peer_id }) => hostKey(peer_id));
   return [
-    ...(outdated.length > 0 ? [fault("peers_outdated", { peers: namesOf(outdated) })] : []),
-    ...(outdated.length === 0 && byVersion.size > 1 ? [fault("versions_differ", { versions: list })] : []),
-    ...(refusing.length > 0 ? [fault("enrolments_refused", { gateways: namesOf(refusing) })] : []),
-    ...(access?.requires_approval === false ? [fault("approvals_off")] : []),
-  ].map((one) => problemOf(CLUSTER, one));
+    ...(outdated.length > 0
+      ? [problemOf(CLUSTER, fault("peers_outdated", { peers: namesOf(outdated) }), { explains })]
+      : []),
+    ...(outdated.length === 0 && byVersion.size > 1
+      ? [problemOf(CLUSTER, fault("versions_differ", { versions: list }))]
+      : []),
+    ...(access?.requires_approval === false ? [problemOf(CLUSTER, fault("approvals_off"))] : []),
+  ];
 }
 
 /** Returns the networks' faults. */
 function networkFaults({ networks }: ClusterView): ProblemWithCauses[] {
-  return networks.flatMap((network) => {
-    const { name, faults, peer_ids } = network;
-    const all = faults ?? uncodedFaultsOfNetwork(network);
-    return all.map((one) => {
-      const gateways = one.facts.peer_id === undefined ? (faults ? [] : peer_ids) : [one.facts.peer_id];
+  return networks.flatMap(({ name, faults }) =>
+    faults.map((one) => {
+      const { peer_id } = one.facts;
       return problemOf(named("network", name), one, {
         explains: [networkKey(name)],
-        explainedBy: gateways.map(hostKey),
+        explainedBy: peer_id === undefined ? [] : [hostKey(peer_id)],
       });
-    });
-  });
+    }),
+  );
 }
 
 /** Returns the devices' faults. Devices of one gateway with the same fault are merged into one problem. */
 function deviceFaults({ devices = [] }: ClusterView): ProblemWithCauses[] {
-  const all = devices.flatMap((device) => device.faults?.map((one) => ({ device, one })) ?? []);
+  const all = devices.flatMap((device) => device.faults.map((one) => ({ device, one })));
   return [...Map.groupBy(all, ({ one }) => faultKey(one)).values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
     const { device, one } = first;
@@ -210,8 +205,8 @@ function deviceFaults({ devices = [] }: ClusterView): ProblemWithCauses[] {
 }
 
 function ruleFaults({ rules }: ClusterView): ProblemWithCauses[] {
-  return rules.flatMap(({ name, problem, faults }) =>
-    (faults ?? uncodedFaultsOfRule({ problem })).map((one) => {
+  return rules.flatMap(({ name, faults }) =>
+    faults.map((one) => {
       const { network } = one.facts;
       return problemOf(named("rule", name), one, { explainedBy: network === undefined ? [] : [networkKey(network)] });
     }),
@@ -222,21 +217,17 @@ function ruleFaults({ rules }: ClusterView): ProblemWithCauses[] {
  * Returns the faults of servers and domains. Items with the same cause are merged into one problem. The subject has the
  * type `cluster`, because clients refuse a type that they do not know.
  */
-function nameFaults({ servers = [], domains = [], access }: ClusterView): ProblemWithCauses[] {
+function nameFaults({ servers = [], domains = [] }: ClusterView): ProblemWithCauses[] {
   const all = Object.entries({ server: servers, domain: domains }).flatMap(([type, items]) =>
-    items.flatMap(({ name, faults = [] }) =>
+    items.flatMap(({ name, faults }) =>
       faults.map((one) => ({ subject: { ...CLUSTER, id: `${type}:${name}`, name }, one })),
     ),
   );
   const groups = Map.groupBy(all, ({ one: { code, facts } }) => `${code} ${facts.cause} ${facts.gateway}`);
-  const gateways = access?.gateways_without_resolver?.map(({ name }) => name).join(", ");
-  return [
-    ...[...groups.values()].flatMap(([first, ...rest]) => {
-      if (first === undefined) return [];
-      return problemOf(first.subject, withFacts(first.one, rest.length > 0 ? { others: String(rest.length) } : {}));
-    }),
-    ...(gateways ? [problemOf(CLUSTER, fault("resolvers_missing", { gateways }))] : []),
-  ];
+  return [...groups.values()].flatMap(([first, ...rest]) => {
+    if (first === undefined) return [];
+    return problemOf(first.subject, withFacts(first.one, rest.length > 0 ? { others: String(rest.length) } : {}));
+  });
 }
 
 const endsOf = ({ source_peer_id, target_peer_id }: Service): [string, string] => [source_peer_id, target_peer_id];

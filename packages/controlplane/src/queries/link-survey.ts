@@ -1,7 +1,6 @@
 /** Collects the history of one site's links from both ends, and formats it for the CLI and the dashboard. */
 
 import type { LinkHistory, LinkHistoryQuery, LinkOutage, LinkRecord, Peer } from "@arctic/client";
-import { isUnknownRoute } from "@arctic/client/portable";
 import { isAgent } from "../resources/configuration.ts";
 
 type Named = Pick<Peer, "id" | "name">;
@@ -19,7 +18,7 @@ export interface SurveyedLink extends LinkRecord, Pick<LinkHistory, "since" | "u
 /** Why a gateway's data is missing or incomplete. */
 export interface SurveyWarning {
   readonly gateway: Named;
-  readonly code: "down" | "outdated" | "no_answer" | "not_recording";
+  readonly code: "down" | "no_answer" | "not_recording";
   readonly text: string;
 }
 
@@ -65,9 +64,7 @@ export async function surveyLinks(
       });
     } catch (error) {
       const { message } = error as Error;
-      return isUnknownRoute(error)
-        ? warn("outdated", `${peer.name} keeps no link history: upgrade its agent.`)
-        : warn("no_answer", `${peer.name} could not be asked: ${message}`);
+      return warn("no_answer", `${peer.name} could not be asked: ${message}`);
     }
   };
 

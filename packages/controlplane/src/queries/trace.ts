@@ -25,43 +25,6 @@ export async function traceBothEnds(tracer: Tracer, entry: PeerId, request: Trac
   return { ...near, hops: joinHops(near.hops, far) };
 }
 
-interface NameTracer extends Tracer {
-  /**
-   * Sends `GET /v1/access/addresses` to the given peer, or else to the answering peer. Returns undefined if the route is
-   * unknown there.
-   */
-  addressesOf(name: string, peer?: PeerId): Promise<NamedEnd | undefined>;
-}
-
-/**
- * Like {@link traceBothEnds}, for a destination that may be a name. If the entry cannot look names up, the lookup fails,
- * and the trace goes on with the address in the cluster's records.
- */
-export async function traceToName(
-  tracer: NameTracer,
-  entry: Pick<Peer, "id" | "name">,
-  request: TraceRequest,
-): Promise<Trace> {
-  const { source, destination: name } = request;
-  try {
-    return await traceBothEnds(tracer, entry.id, request);
-  } catch (error) {
-    const isNameRefused = (error as { code?: unknown }).code === "INVALID_REQUEST" && !parseAnyAddress(name);
-    const isOutdated = (reply: NamedEnd | undefined) => reply === undefined;
-    if (!isNameRefused || !(await tracer.addressesOf(name, entry.id).then(isOutdated, () => false))) throw error;
-    const known = await tracer.addressesOf(name);
-    if (known?.type === undefined && !name.includes(".")) throw error;
-    const [destination] = fittingAddresses(known?.addresses ?? [], source === undefined ? [] : [source]);
-    const outdated = known === undefined ? `${entry.name} or the called agent` : entry.name;
-    const sequel =
-      destination === undefined ? "" : `. The trace goes on with ${destination}, from the cluster's records`;
-    const text = `${outdated} is too old to resolve names: upgrade Arctic there${sequel}`;
-    const lookup: Trace["lookup"] = { name, status: "failing", text, addresses: [] };
-    if (destination === undefined) return { source, lookup, hops: [UNTRACED_HOP] };
-    return { ...(await traceBothEnds(tracer, entry.id, { ...request, destination })), destination, lookup };
-  }
-}
-
 /** The only hop of a trace whose destination has no address. */
 export const UNTRACED_HOP: Hop = {
   name: "service",
@@ -83,10 +46,14 @@ export function fittingAddresses(addresses: readonly string[], others: readonly 
  * Returns the addresses of a named client that fit the destination. The trace follows the first address. The list is
  * empty if the cluster does not have the name.
  */
-export async function clientAddresses(tracer: NameTracer, name: string, destination: string): Promise<string[]> {
-  const own = (await tracer.addressesOf(name))?.addresses ?? [];
+export async function clientAddresses(
+  addressesOf: (name: string) => Promise<NamedEnd | undefined>,
+  name: string,
+  destination: string,
+): Promise<string[]> {
+  const own = (await addressesOf(name))?.addresses ?? [];
   if (own.length < 2) return own;
-  const others = parseAnyAddress(destination) ? [destination] : (await tracer.addressesOf(destination))?.addresses;
+  const others = parseAnyAddress(destination) ? [destination] : (await addressesOf(destination))?.addresses;
   const fitting = fittingAddresses(own, others ?? []);
   return fitting.length > 0 ? fitting : own;
 }

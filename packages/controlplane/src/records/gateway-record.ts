@@ -1,7 +1,7 @@
 /** The record in which a host tells all peers what its data plane knows about its site. */
 
 import { isTombstone, type KindDefinition, type PeerId } from "@arctic/core";
-import { capabilitiesOf, SESSION_CLAIMS } from "@arctic/core/access";
+import { SESSION_CLAIMS } from "@arctic/core/access";
 import { DEVICE_LOG, DEVICE_LOG_RECORDS, ENROLMENT_RECORDS, ENROLMENTS } from "@arctic/core/internal";
 import { type GatewayReport, gatewayReportSchema, type ProbedMachines } from "@arctic/dataplane/internal/plan";
 import type * as z from "zod";
@@ -59,11 +59,9 @@ export function reportBodyOf<T>(peer: Reader, kind: string, id: PeerId, schema: 
   return isValidByBody.get(record.body) ? (record.body as T) : undefined;
 }
 
-/** Returns a peer's gossiped report. The stale report of a downgraded peer is ignored. */
+/** Returns a peer's gossiped report. */
 export function gatewayReportOf(peer: Reader, id: PeerId): GatewayRecord | undefined {
-  return capabilitiesOf(peer.bodyOf(id)).reportsSite
-    ? reportBodyOf(peer, GATEWAY_REPORT, id, gatewayReportSchema)
-    : undefined;
+  return reportBodyOf(peer, GATEWAY_REPORT, id, gatewayReportSchema);
 }
 
 /** Returns the gateways that share a LAN with this peer. The result includes this peer if it has a LAN. */

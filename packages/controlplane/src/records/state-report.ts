@@ -8,7 +8,7 @@ import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import * as z from "zod";
 import { jsonBytesOf } from "../base/json-body.ts";
-import { withDetail, withDetailOnly } from "../compat/fault-detail.ts";
+import { withDetail, withDetailOnly } from "./fault-detail.ts";
 
 export const STATE_REPORT = "app.states";
 
@@ -27,12 +27,11 @@ const stateReportSchema = z.object({
   exceptions: z.array(endStateSchema.extend({ services: z.array(z.string()) })),
   /** Peers whose agent is down while their data plane still answers. */
   without_agent: z.array(z.string()),
-  /** Faults of the site that no single service shows, as plain sentences for peers before 0.4. */
+  /** Always empty. A host of level 1 refuses a report without this field. */
   problems: z.array(z.string()),
-  faults,
+  faults: faults.optional(),
   /**
-   * The best state of the paths into each of the host's networks, keyed by the network's first name. These are not
-   * listed as services, because a peer before 0.4 would misread their derived ids.
+   * The best state of the paths into each of the host's networks, keyed by the network's first name.
    */
   networks: z.record(z.string(), endStateSchema.shape.state).optional(),
 });
@@ -53,7 +52,7 @@ export interface ServiceEnd {
   readonly id: PeerId;
   readonly name: string;
   readonly isDown: boolean;
-  /** Absent if the peer has not reported on the service. Agents before 0.3 never do. */
+  /** Absent if the peer has not reported on the service. */
   readonly state: EndState | undefined;
   readonly withoutAgent: readonly string[];
 }
@@ -62,8 +61,6 @@ const WORST_FIRST = ["inactive", "degraded", "active"] as const;
 export const MAX_REPORT_BYTES = 7500;
 const MAX_REASON_CHARS = 600;
 const MAX_WITHOUT_AGENT = 32;
-const MAX_PROBLEMS = 6;
-const MAX_PROBLEM_CHARS = 300;
 
 /**
  * Whether no member reaches the peer. A member that does reach it refutes the others' suspicions within a second or
@@ -107,7 +104,6 @@ function seenFromOutside(
 export function stateReportOf(
   stateById: ReadonlyMap<string, EndState>,
   withoutAgent: readonly string[],
-  problems: readonly string[] = [],
   { faults, networks }: Pick<StateReport, "faults" | "networks"> = {},
 ): StateReport {
   const site = { ...(faults && { faults: fittedFaults(faults.map(withDetailOnly)) }), ...(networks && { networks }) };
@@ -120,7 +116,7 @@ export function stateReportOf(
       usual: usual === undefined ? { state: "unknown" } : JSON.parse(usual[0]),
       exceptions: others.map(([state, group]) => ({ ...JSON.parse(state), services: group.map(shortId) })),
       without_agent: withoutAgent.slice(0, MAX_WITHOUT_AGENT),
-      problems: problems.slice(0, MAX_PROBLEMS).map((text) => text.slice(0, MAX_PROBLEM_CHARS).toWellFormed()),
+      problems: [],
       ...site,
     };
   };

@@ -2,7 +2,7 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { AccessStatus, Peer, Service } from "@arctic/client/schema";
-import { successorNameIn } from "../compat/old-revocations.ts";
+import { successorNameIn } from "../stored/successor-reasons.ts";
 import type { State } from "./state.ts";
 import { subjectOf } from "./state.ts";
 
@@ -55,6 +55,11 @@ export function withPeersMapped(settings: Settings, map: (id: string) => string)
   if (Array.isArray(peer_ids)) return { ...settings, peer_ids: [...new Set(peer_ids.map(map))] };
   if (source_peer_id === undefined) return settings;
   return { ...settings, source_peer_id: map(String(source_peer_id)), target_peer_id: map(String(target_peer_id)) };
+}
+
+/** The reason for revoking a peer that is replaced. */
+export function reasonForReplacing(name: string): string {
+  return `replaced by a new host with the name ${name}`;
 }
 
 /** Returns the id of the member that has replaced a peer, or else the peer's own id. */

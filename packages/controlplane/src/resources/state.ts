@@ -25,8 +25,6 @@ export interface State {
   readonly emptyGroups?: readonly string[] | undefined;
   /** The names and addresses of gateways. Only an agent knows them. */
   readonly hosts?: readonly GatewayHost[];
-  /** True if the agent can change every type of resource, and all of them were read. */
-  readonly isComplete?: boolean;
 }
 
 /** The history compares settings as stored text, so the order of the fields must not change. */
@@ -53,12 +51,11 @@ export function stateOf(
   status: Pick<AccessStatus, "delegated_groups" | "empty_groups"> = {},
 ): State {
   const { delegated_groups: delegatedGroups, empty_groups: emptyGroups } = status;
-  if (emptyGroups === undefined) return { subjects: subjectsIn(lists), delegatedGroups };
   const suspensions = lists.devices?.filter((device) => device.suspension !== undefined || isSuspended(device));
   const devices = lists.devices?.map((one) =>
     one.suspension ? { ...one, expires_at: one.suspension.expires_at } : one,
   );
-  return { subjects: subjectsIn({ ...lists, devices, suspensions }), delegatedGroups, emptyGroups, isComplete: true };
+  return { subjects: subjectsIn({ ...lists, devices, suspensions }), delegatedGroups, emptyGroups };
 }
 
 export function subjectsIn(lists: PolicyLists): Subject[] {

@@ -2,7 +2,8 @@
 import type { PeerId } from "@arctic/core";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { apply, changesOf, diff, effects, type State, stepsOfChanges, subjectsIn, titleOf } from "../../src/index.ts";
+import { apply, changesOf, diff, effects, type State, subjectsIn, titleOf } from "../../src/index.ts";
+import { stepsOfChanges } from "../../src/plan/change-steps.ts";
 
 const SITES = ["hq", "lyon", "oslo"];
 const GROUPS = ["east", "west"];

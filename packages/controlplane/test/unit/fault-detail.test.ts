@@ -17,33 +17,26 @@ describe("a fault that leaves the agent", () => {
       "lyon cannot reach its data plane: the control socket was closed",
     ],
     [fault("peer_left"), undefined],
-  ])("has the detail that 0.4 expects: %j", (found, detail) => {
+  ])("has its sentence in `detail`: %j", (found, detail) => {
     expect(withDetail(found).facts).toEqual({ ...found.facts, detail });
   });
 });
 
-describe("a fault from 0.4", () => {
+describe("a fault that has only its sentence", () => {
   const ofPolicy = Object.keys(CATALOG).filter((code) =>
     /^(network|device|rule|service_(inactive|degraded))/.test(code),
   );
   const ofAgent = ["dataplane_down", "plan_refused", "uplink_down", "webhook_failed", "port_filtered", "reported"];
-  // The messages of these two faults contain no facts, and their wording is the same in 0.4.
+  // The messages of these two faults contain no facts.
   const ofDataplane = FAULT_CODES.filter((code) => code !== "no_bbr" && code !== "clock_not_kept");
 
   it.each([...ofPolicy, ...ofAgent, ...ofDataplane])("with the code %s shows its detail", (code) => {
     expect(entryOf(code).text({ name: "lyon", detail: "its own words" })).toContain("its own words");
   });
-
-  it("keeps the words around its detail", () => {
-    expect(CATALOG.storage_failed.text({ name: "lyon", detail: "disk full" })).toBe(
-      "lyon: writes are refused: disk full; the agent accepts them again when the disk is writable",
-    );
-    expect(CATALOG.peer_down.text({ name: "lyon" })).toBe("lyon is down. If it is lost: arctic peers replace lyon");
-  });
 });
 
 describe("a gossiped report", () => {
-  const gossiped = (faults: Fault[]) => stateReportOf(new Map(), [], [], { faults });
+  const gossiped = (faults: Fault[]) => stateReportOf(new Map(), [], { faults });
   const noLinks = (count: number, error: string) =>
     Array.from({ length: count }, (_, at) => {
       const found = fault("no_link", { cause: "dial_failed", peer_name: `site-${at}`, error });
@@ -68,7 +61,7 @@ describe("a gossiped report", () => {
   it("drops the typed facts before it drops the reasons of services", () => {
     const faults = noLinks(5, "x".repeat(500));
     const states = new Map([..."abcde"].map((id) => [id, { state: "inactive" as const, reason: id.repeat(600) }]));
-    const report = stateReportOf(states, [], [], { faults: faults.map(({ typed }) => typed) });
+    const report = stateReportOf(states, [], { faults: faults.map(({ typed }) => typed) });
     expect(report.faults).toEqual(faults.map(({ released }) => released));
     expect(report.usual.reason).toBe("a".repeat(600));
   });

@@ -12,7 +12,6 @@ it("asks a few gateways of a large cluster, the hub among them, and names each o
   const ask: AskLinkHistory = async (gateway) => {
     asked.push(gateway);
     if (gateway === site.id) throw new Error("no route");
-    if (gateway === branches[0]?.id) throw Object.assign(new Error("no such path"), { code: "NOT_FOUND" });
     const recording_error = String(gateway) === "hub" ? "the disk is full" : undefined;
     return { since: "", until: "", step_seconds: 60, links: [], recording_error };
   };
@@ -22,6 +21,5 @@ it("asks a few gateways of a large cluster, the hub among them, and names each o
   expect(warnings.map(({ gateway, code }) => `${gateway.name} ${code}`)).toEqual([
     "site no_answer",
     "hub not_recording",
-    "branch-0 outdated",
   ]);
 });

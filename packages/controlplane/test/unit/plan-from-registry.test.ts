@@ -1,13 +1,10 @@
 import type { LiveRecord, PeerId } from "@arctic/core";
-import { Access, type Device, type Network, networksOfDevice, type Policy } from "@arctic/core/access";
+import { Access, type Device, LEVEL, type Network, networksOfDevice, type Policy } from "@arctic/core/access";
 import { networkPlanSchema } from "@arctic/dataplane";
 import { newClusterId, newIdentity, recordOf } from "@arctic/testkit/agents/records.ts";
 import { describe, expect, it } from "vitest";
-import { capabilitiesOfDataplane, supportedPlan } from "../../../agent/src/compat/dataplane.ts";
 import { planFromRegistry } from "../../src/host-plan/plan-from-registry.ts";
 import type { PlanSource } from "../../src/records/view.ts";
-
-const DATAPLANE_0_4 = capabilitiesOfDataplane({});
 
 const self = newIdentity();
 const target = newIdentity();
@@ -26,7 +23,8 @@ function peerRecord(identity: typeof self, name: string, change = {}): LiveRecor
     tunnel: { public_key: TUNNEL_KEY, port: 51840 },
     pegasus: { port: 61000, tls_fingerprint: FINGERPRINT },
     tls_fingerprint: FINGERPRINT,
-    agent_version: "0.2.0",
+    agent_version: "0.9.0",
+    level: LEVEL,
     created_at: AT,
     ...change,
   };
@@ -255,13 +253,6 @@ describe("a plan in a cluster with devices", () => {
   ])("shows mapped clients to a device only if its file routes them: %s", (routes, expected) => {
     expect(planFor(laptop, routes).access?.devices?.peers[0]?.sees_mapped).toBe(expected);
   });
-
-  it("has none of the new fields for a 0.4 data plane", () => {
-    const plan = planFor({ ...laptop, endpoint: "vpn.example:443" }, ["10.0.0.0/8"]);
-    const newFields = (one: object) => JSON.stringify(one).match(/device_endpoints|sees_mapped/g);
-    expect(newFields(plan)).toHaveLength(2);
-    expect(newFields(supportedPlan(plan, DATAPLANE_0_4))).toBeNull();
-  });
 });
 
 describe("a metered site", () => {
@@ -280,11 +271,29 @@ describe("a metered site", () => {
     expect(marks(target.peerId)).toEqual([undefined, true]);
     expect(marks(undefined)).toEqual([undefined, undefined]);
   });
+});
 
-  it("leaves no trace in the plan for an older data plane", () => {
-    for (const { peerId } of [self, target])
-      expect(supportedPlan(planIfMetered(peerId), { ...DATAPLANE_0_4, hasDevicePath: true })).toStrictEqual(
-        planIfMetered(undefined),
-      );
+describe("a host from before 0.8", () => {
+  const planBeside = (change: object) =>
+    planWith([service(self, ID_1, target.peerId), service(target, ID_2, self.peerId)], {
+      peerRecord: () => peerRecord(target, "target", { level: undefined, is_relay: true, ...change }),
+      members: [member(target.peerId)],
+    });
+
+  it.each([
+    { agent_version: "0.2.0" },
+    { agent_version: "0.7.0", features: ["access", "names", "devices", "revocations", "changes", "hosts", "gateway"] },
+  ])("gets no link and no tunnel, and its services refuse traffic in both directions: $agent_version", (change) => {
+    const { peers, services } = planBeside(change);
+    expect(peers).toEqual([]);
+    expect(services.map(({ refuse }) => refuse)).toEqual(
+      Array(2).fill(expect.stringContaining("upgrade it to 0.8 first")),
+    );
+  });
+
+  it("carries traffic once it runs 0.8", () => {
+    const { peers, services } = planBeside({ agent_version: "0.8.0", features: ["host-ids"] });
+    expect(peers).toMatchObject([{ peer_id: target.peerId, is_relay: true }]);
+    expect(services.map(({ refuse }) => refuse)).toEqual([undefined, undefined]);
   });
 });

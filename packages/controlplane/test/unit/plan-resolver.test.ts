@@ -25,14 +25,11 @@ const NETWORKS = [
   ...networksOfDevice(anna),
 ];
 const OWN = { hq: "192.168.1.1/24", lyon: "192.168.1.1/24", oslo: "10.3.0.1/24", cloud: "203.0.113.5/24" };
-const gatewaysWith = (outdated?: PeerId) => (peer: PeerId) => ({
+const gateways = (peer: PeerId) => ({
   name: peer,
-  needsProxy: false,
-  ignoresNames: peer === outdated,
   links: [{ addresses: [OWN[peer as keyof typeof OWN]] }],
   faults: [],
 });
-const gateways = gatewaysWith();
 const DC = { name: "dc", addresses: ["10.201.0.5"] };
 const CORP = { name: "corp.example", to: ["dc"], reverse: true };
 const access = new Access(NETWORKS, [], [DC]);
@@ -99,9 +96,9 @@ describe("a forwarded domain", () => {
   });
 
   test("names the gateways that cannot ask its servers", () => {
-    expect(
-      faultsOfDomain(access, CORP, gatewaysWith(HQ)).map(({ facts }) => `${facts.cause} ${facts.gateway}`),
-    ).toEqual(["gateway_outdated hq", "gateway_without_address cloud"]);
+    expect(faultsOfDomain(access, CORP, gateways).map(({ facts }) => `${facts.cause} ${facts.gateway}`)).toEqual([
+      "gateway_without_address cloud",
+    ]);
   });
 });
 

@@ -23,7 +23,6 @@ const BESIDE = [{ is_uplink: false, has_router: true, addresses: ["10.2.0.5/24"]
 function notesOn(links: Gateway["links"], before: object, after: object): string[] {
   const gateways = (name: PeerId) => ({
     name,
-    needsProxy: false,
     faults: [],
     links: north.peer_ids.includes(name) ? links : [],
   });
@@ -71,7 +70,6 @@ test.each([
     const links = [{ is_uplink: true, addresses: [address] }];
     const gateways = (name: PeerId) => ({
       name,
-      needsProxy: false,
       faults: [],
       isBehindNat,
       links: north.peer_ids.includes(name) ? links : [],

@@ -46,7 +46,7 @@ export interface Device extends DeviceSettings {
   readonly address: string;
   /** The IPv4 LAN behind the device. */
   readonly network?: string | undefined;
-  /** Further IPv4 networks and addresses behind the device. A peer before 0.7 ignores a device that has them. */
+  /** Further IPv4 networks and addresses behind the device. */
   readonly more_networks?: readonly string[] | undefined;
   /** The IPv6 addresses and networks in an imported client's file. Its gateway refuses their packets, instead of ignoring them. */
   readonly refused_ipv6?: readonly string[] | undefined;

@@ -1,13 +1,11 @@
-/** Applies networks and rules to a cluster's actual gateways, with their capabilities, addresses and faults. */
+/** Applies networks and rules to a cluster's actual gateways, with their addresses and faults. */
 
-import { capabilitiesOf, isAgentWithoutFeatures } from "../compat/capabilities.ts";
 import { formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "../encoding/cidr.ts";
 import { type FactsOf, type Fault, fault, faultText, knownFaultText } from "../faults/fault.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
-import type { Access, ResolvedRule } from "./access.ts";
-import { overlaps } from "./match.ts";
-import type { Selection, Site } from "./sites.ts";
+import { isFollower, isOutdated } from "./level.ts";
+import type { Site } from "./sites.ts";
 import type { Network } from "./values.ts";
 
 /** The facts about a gateway that every peer knows. */
@@ -21,17 +19,7 @@ export interface Gateway {
   readonly isAwaited?: boolean;
   /** True if other peers see the gateway at an address that it does not have. */
   readonly isBehindNat?: boolean;
-  /** True if the gateway drops TCP that arrives through the tunnel. */
-  readonly needsProxy: boolean;
-  /** True if all devices of a gateway share one service from or to this peer. Otherwise each device has its own. */
-  readonly knowsDevices?: boolean;
-  /** True if the gateway ignores every rule that has an expiry. */
-  readonly ignoresExpiringRules?: boolean;
-  /** True if the gateway ignores named servers and forwarded domains, and has no resolver. */
-  readonly ignoresNames?: boolean;
-  /** True if the gateway ignores the names of gateways in rules. */
-  readonly ignoresGatewayNames?: boolean;
-  /** What the host's owner allows. `hostRules` is absent if the gateway is too old to be opened by a rule. */
+  /** What the host's owner allows. Absent until the gateway has reported on its site. */
   readonly exit_policy?:
     | {
         readonly allowHost: readonly {
@@ -88,40 +76,24 @@ export function gatewaysFrom(recordsOf: (peer: PeerId) => GatewayRecords): Gatew
   };
 }
 
-/**
- * True for a member that embeds core and runs no agent. Its record has an empty `agent_version`, or shows in another way that no
- * agent wrote it: agents have a certificate, and list their features.
- */
-export function isFollower(body: PeerBody | undefined): boolean {
-  if (body === undefined || "features" in body || body.pegasus !== undefined || body.tunnel !== undefined) return false;
-  return !isAgentWithoutFeatures(body);
-}
-
 function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): Gateway {
-  const absent = { name: peer, needsProxy: false, links: [], faults: [] };
+  const absent = { name: peer, links: [], faults: [] };
   if (hasEnded) return { ...absent, ...unusable({ cause: "gateway_ended", gateway: peer }) };
   if (body === undefined)
     return { ...absent, isAwaited: true, ...unusable({ cause: "gateway_awaited", gateway: peer }) };
   const { name } = body;
   if (isFollower(body)) return { ...absent, name, ...unusable({ cause: "gateway_without_agent", gateway: name }) };
   const { links, faults } = report ?? { links: [{ addresses: announcedBy(body) }], faults: [] };
-  const { knowsNetworks, acceptsTunnelledTcp, knowsDevices, knowsRuleExpiry, knowsNames, knowsGatewayRules } =
-    capabilitiesOf(body);
   const own = new Set(links.flatMap(({ addresses }) => addresses.map(withoutLength)));
   const gateway = {
     name,
     ...(announcedBy(body).some((cidr) => !own.has(withoutLength(cidr))) && { isBehindNat: true }),
-    needsProxy: !acceptsTunnelledTcp,
-    knowsDevices,
-    ignoresExpiringRules: !knowsRuleExpiry,
-    ignoresNames: !knowsNames,
-    ignoresGatewayNames: !knowsGatewayRules,
     exit_policy: report?.exit_policy,
     routes: report?.routes,
     links,
     faults,
   };
-  return knowsNetworks ? gateway : { ...gateway, ...unusable({ cause: "gateway_outdated", gateway: name }) };
+  return isOutdated(body) ? { ...gateway, ...unusable({ cause: "gateway_outdated", gateway: name }) } : gateway;
 }
 
 function unusable(facts: FactsOf<"network_without_gateway">): Pick<Gateway, "fault" | "problem"> {
@@ -194,29 +166,4 @@ const withoutLength = (cidr: string): string => cidr.replace(/\/.*/, "");
 
 function hostCidr(address: IpAddress): string {
   return `${formatAddress(address)}/${address.family === 4 ? 32 : 128}`;
-}
-
-/**
- * Returns the rules, with `proxy: false` kept only between networks whose gateways all work without the proxy. A rule
- * that also names other networks appears twice: in full with the proxy, and then narrowed without the proxy.
- */
-export function rulesAsCarried({ rules }: Access, gateways: Gateways): ResolvedRule[] {
-  const narrowedBySelection = new Map<Selection, Selection>();
-  const narrowed = (selection: Selection): Selection => {
-    const found = narrowedBySelection.get(selection) ?? withoutOutdated(selection, gateways);
-    narrowedBySelection.set(selection, found);
-    return found;
-  };
-  return rules.flatMap((rule) => {
-    const { proxy, ...proxied } = rule;
-    if (proxy === undefined || [...rule.from, ...rule.to].every((side) => narrowed(side) === side)) return rule;
-    return [proxied, { ...rule, from: rule.from.map(narrowed), to: rule.to.map(narrowed) }];
-  });
-}
-
-function withoutOutdated(selection: Selection, gateways: Gateways): Selection {
-  const networks = selection.networks.filter(({ peer_ids }) => !peer_ids.some((peer) => gateways(peer).needsProxy));
-  if (networks.length === selection.networks.length) return selection;
-  const addresses = selection.addresses.filter((part) => networks.some((one) => overlaps(one.addresses, part)));
-  return { ...selection, networks, addresses };
 }

@@ -31,12 +31,9 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
   if (clients.length === 0) return [fault("rule_matches_nothing", { cause: "one_gateway" })];
   const faults = [
     ...[clients, servers].flatMap((side) => unusable(side, gateways)),
-    ...(rule.expires_at === undefined ? [] : ignoredExpiry([...clients, ...servers], gateways)),
-    ...unknownServers(rule, [...clients, ...servers], gateways),
     ...awaitedGateways(rule, access),
     ...closedGateways(given, rule, access, gateways),
     ...hiddenTargets(rule, clients, access),
-    ...(rule.proxy === false ? keptProxy([...clients, ...servers], gateways) : []),
     ...ipv6Bypasses(rule, clients, access, gateways),
   ];
   return [...new Map(faults.map((one) => [faultKey(one), one])).values()];
@@ -104,16 +101,6 @@ function namesakesIn(access: Access): Namesakes[] {
   return found;
 }
 
-/** Reports the gateways that ignore the rule because it expires. */
-function ignoredExpiry(networks: readonly Site[], gateways: Gateways): Fault[] {
-  return networks.flatMap(({ name: network, peer_ids }) =>
-    peer_ids
-      .map(gateways)
-      .filter(({ ignoresExpiringRules }) => ignoresExpiringRules)
-      .map(({ name }) => fault("rule_network_unusable", { cause: "gateway_without_expiry", network, gateway: name })),
-  );
-}
-
 /** Reports the named gateways that have not joined, or have no LAN yet. */
 function awaitedGateways({ to }: ResolvedRule, access: Access): Fault[] {
   return to
@@ -141,31 +128,9 @@ function closedGateways(
     // Another site's internet gateway reaches a public address from outside.
     if (!named.network.peer_ids.includes(named.host.peer_id)) return [];
     if (byOwner.some((open) => forms.some((form) => contains(open, form)))) return [];
-    if (exit_policy?.hostRules === undefined) return fault("rule_gateway_closed", { cause: "outdated", gateway });
-    if (!exit_policy.hostRules) return fault("rule_gateway_closed", { cause: "vetoed", gateway });
+    if (exit_policy?.hostRules === false) return fault("rule_gateway_closed", { cause: "vetoed", gateway });
     return opens?.includes(named) ? [] : fault("rule_gateway_closed", { cause: "not_opened", gateway, rule });
   });
-}
-
-/** Reports the gateways that ignore a named server in the rule. */
-function unknownServers({ from, to }: ResolvedRule, networks: readonly Site[], gateways: Gateways): Fault[] {
-  const named = to.find(({ isGateway }) => isGateway) ?? [...from, ...to].find(({ isServer }) => isServer);
-  const server = named?.selector;
-  if (server === undefined) return [];
-  return networks.flatMap(({ name: network, peer_ids }) =>
-    peer_ids
-      .map(gateways)
-      .filter((gateway) => (named?.isGateway ? gateway.ignoresGatewayNames : gateway.ignoresNames))
-      .map(({ name }) =>
-        fault("rule_network_unusable", { cause: "gateway_without_servers", network, gateway: name, server }),
-      ),
-  );
-}
-
-function keptProxy(networks: readonly Site[], gateways: Gateways): Fault[] {
-  const outdated = networks.flatMap(({ peer_ids }) => peer_ids.map(gateways)).filter((one) => one.needsProxy);
-  const names = [...new Set(outdated.map(({ name }) => name))].join(", ");
-  return names === "" ? [] : [fault("rule_keeps_proxy", { gateways: names })];
 }
 
 /**

@@ -1,8 +1,6 @@
 /** Computes the networks, devices, rules and approvals in force from operators' policy records. */
 
 import type { Millis } from "../base/time.ts";
-import { withoutDeviceNetworks } from "../compat/device-networks.ts";
-import { isStandIn } from "../compat/old-suspensions.ts";
 import { canonicalJson } from "../encoding/canonical-json.ts";
 import type { JsonObject } from "../encoding/json.ts";
 import { hasShape, type Shape } from "../encoding/shape.ts";
@@ -53,6 +51,7 @@ import { DEVICE_LOG, type LoggedKeys, loggedKeysIn } from "./sign-in/device-log.
 import { type Enrolments, enrolmentsFrom, type Person, type Restrictions } from "./sign-in/enrolments.ts";
 import { isInterrupted } from "./sign-in/interruptions.ts";
 import { type DelegationStamp, ENROLMENTS, isPersonId } from "./sign-in/records.ts";
+import { isShadow } from "./stored/shadow-records.ts";
 import {
   type Approval,
   approvalShape,
@@ -178,11 +177,11 @@ export class Policy {
     this.#now = now;
     this.#cluster = cluster.id;
     this.#loggedKeys = loggedKeysIn(registry.live(DEVICE_LOG));
-    const records = withoutDeviceNetworks(registry.live("policy"));
+    const records = registry.live("policy").filter((record) => !isShadow(record));
     const edits = editsFrom(records.sort(byPrecedence), cluster.clients);
     this.#names = new Versions(edits.filter(({ subject }) => subject.startsWith("name:")));
     this.#versions = new Versions(edits.filter(({ record }) => this.#hasTrueNames(record)));
-    this.#inForce = edits.filter((edit) => this.#versions.inForce(edit.subject) === edit && !isStandIn(edit.record));
+    this.#inForce = edits.filter((edit) => this.#versions.inForce(edit.subject) === edit);
     this.suspensions = suspensionsIn(edits, this.#versions);
     const networks = this.#valuesOf("network:", networkShape);
     const names = presentNames(networks, (first) => this.namesOf(first));

@@ -24,11 +24,7 @@ export const CLUSTER_FAULTS = {
   versions_differ: ({ versions }: Facts<"versions">) =>
     `the peers run different versions (${versions}): upgrade the older ones`,
   peers_outdated: ({ peers }: Facts<"peers">) =>
-    `upgrade Arctic on ${peers}. Until then, no traffic between networks enters or leaves there, and services that leave there are carried without an approval.`,
-  resolvers_missing: ({ gateways }: Facts<"gateways">) =>
-    `upgrade Arctic on ${gateways}. Until then, no resolver answers there, and rules allow nothing there by the name of a server.`,
-  enrolments_refused: ({ gateways }: Facts<"gateways">) =>
-    `upgrade Arctic on ${gateways}. Until then, the devices of people who sign in reach nothing there.`,
+    `Arctic on ${peers} is too old to enforce expiries and removals, so no traffic enters or leaves there: upgrade to 0.8 first`,
   approvals_off: () =>
     "root on any member can create a service into every site. To list and approve the services that exist, and to require approvals from then on: arctic services approve --all",
   same_name: ({ count, what, shared }: Facts<"count" | "what" | "shared">) =>

@@ -78,7 +78,7 @@ const nearlyFull =
     `this host's ${table} is nearly full (${count} of ${most}), and new connections fail when it is: ${command}`;
 
 const overShare = ({ client }: Facts<"client">, behaviour: string): string =>
-  `the client ${client} ${behaviour} within the last minute. Its new connections bypass the proxy, or are refused if the other gateway is too old for that`;
+  `the client ${client} ${behaviour} within the last minute. Its new connections bypass the proxy`;
 
 export const HOST_FAULTS = {
   no_plan: () => "no plan was ever applied on this host: start arctic-agent",
@@ -105,7 +105,7 @@ export const HOST_FAULTS = {
     no_namespace: () =>
       "the data plane has no network namespace of its own, so it serves no devices: give it CAP_SYS_ADMIN",
     no_key: ({ port }: Facts<"port">) =>
-      devicesCannotConnect("the agent has not sent the key for devices: upgrade arctic-agent", port),
+      devicesCannotConnect("the agent has not sent the key for devices: check that arctic-agent runs", port),
     import_failed: ({ error, port }: Facts<"error" | "port">) =>
       `devices cannot connect: ${error}. If the imported WireGuard server has UDP port ${port} again, stop and disable it`,
     setup_failed: ({ error, port }: Facts<"error" | "port">) => devicesCannotConnect(error, port),

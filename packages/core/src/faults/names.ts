@@ -16,8 +16,6 @@ export const NAME_FAULTS = {
       `it is forwarded to ${address}, which is not inside a network: correct the address, or add the network with arctic networks add`,
     unmapped_address: ({ address, network, mapped }: Facts<"address" | "network" | "mapped">) =>
       `it is forwarded to ${address} in the mapped network ${network}: use the mapped address ${mapped}`,
-    gateway_outdated: ({ gateway, address }: Facts<"gateway" | "address">) =>
-      `${gateway}, the gateway of ${address}, does not support forwarded domains: upgrade Arctic there`,
     gateway_without_address: ({ gateway }: Facts<"gateway">) =>
       `the gateway ${gateway} has no source address in its networks for querying the DNS servers: add a network for one of its addresses with arctic networks add`,
   },

@@ -43,7 +43,8 @@ const GATEWAY_UNUSABLE = {
   gateway_ended: ({ gateway }: Gateway) => `the gateway ${gateway} is no longer a member: ${NAME_ANOTHER}`,
   gateway_awaited: ({ gateway }: Gateway) => `the gateway ${gateway} has not joined yet`,
   gateway_without_agent: ({ gateway }: Gateway) => `the gateway ${gateway} runs no agent: ${NAME_ANOTHER}`,
-  gateway_outdated: ({ gateway }: Gateway) => `the gateway ${gateway} does not support networks: upgrade Arctic there`,
+  gateway_outdated: ({ gateway }: Gateway) =>
+    `the gateway ${gateway} is too old to carry traffic: upgrade it to 0.8 first`,
   /** An application has built its own `Gateway`, and has described the problem in its own words. */
   gateway_unusable: ({ problem }: Facts<"problem">) => problem,
 };
@@ -117,15 +118,15 @@ export const POLICY_FAULTS = {
     not_a_member: ({ gateway }: Gateway) =>
       `the gateway ${gateway} is not a member: choose another one with arctic devices update --peer`,
     serves_no_devices: ({ gateway }: Gateway) =>
-      `the gateway ${gateway} serves no devices: it needs Arctic 0.4, and ${NEEDS_FOR_DEVICES}. If it has just joined, try again`,
+      `the gateway ${gateway} serves no devices: it needs ${NEEDS_FOR_DEVICES}. If it has just joined, try again`,
   },
   device_without_failover: {
     not_a_member: ({ gateway }: Gateway) =>
       `${gateway} is no longer a member: run arctic peers replace ${gateway}, or arctic devices failover --remove ${gateway}`,
     cannot_share_key: ({ gateway }: Gateway) =>
-      `${gateway} cannot share a key for devices: it needs Arctic 0.5, and ${NEEDS_FOR_DEVICES}`,
+      `${gateway} cannot share a key for devices: it needs ${NEEDS_FOR_DEVICES}`,
     import_not_received: ({ gateway }: Gateway) =>
-      `${gateway} has not received the imported server's port and preshared keys: it needs Arctic 0.7, and a link to a gateway that has them`,
+      `${gateway} has not received the imported server's port and preshared keys: it needs a link to a gateway that has them`,
     key_not_received: ({ gateway }: Gateway) =>
       `${gateway} has not received the key yet: its agent and the agent of a gateway with the key must be running`,
   },
@@ -143,13 +144,7 @@ export const POLICY_FAULTS = {
       "it has both sides at one gateway, which routes and filters that traffic by itself: use a network at another site",
   },
   rule_network_unusable: framed(
-    {
-      ...NOT_CARRIED,
-      gateway_without_expiry: ({ gateway }: Gateway) =>
-        `the gateway ${gateway} ignores rules that expire: upgrade Arctic there, or remove the expiry with --expires never`,
-      gateway_without_servers: ({ gateway, server }: Gateway & Facts<"server">) =>
-        `the gateway ${gateway} does not know the named server ${server}: upgrade Arctic there, or use the server's address`,
-    },
+    NOT_CARRIED,
     ({ network }: Facts<"network">, why) => `it has no effect for ${network}, because ${why}`,
   ),
   rule_gateway_closed: {
@@ -159,13 +154,9 @@ export const POLICY_FAULTS = {
       `it reaches ${gateway} only when that peer has a network. If it has no LAN: arctic networks add --peer ${gateway} --own-address`,
     vetoed: ({ gateway }: Gateway) =>
       `it does not reach the gateway ${gateway}, whose owner has turned such rules off: set ARCTIC_HOST_RULES=on there`,
-    outdated: ({ gateway }: Gateway) =>
-      `it does not reach the gateway ${gateway}, which is too old for such rules: upgrade Arctic there, both agent and data plane`,
   },
   rule_target_hidden: ({ from, to, cidr }: Facts<"from" | "to" | "cidr">) =>
     `it cannot connect ${from} to ${to}, because ${cidr} is also used at the clients' own site: map ${to} too, with arctic networks update ${to} --as CIDR`,
-  rule_keeps_proxy: ({ gateways }: Facts<"gateways">) =>
-    `its TCP still goes through the proxy to and from ${gateways}: upgrade Arctic there, both agent and data plane`,
   rule_ipv6_bypass: ({ from, prefix, to, command }: Facts<"from" | "prefix" | "to" | "command">) =>
     `the IPv6 traffic of ${from} (${prefix}) bypasses it through the site's own uplink. To send that through ${to}'s gateway too: ${command}`,
 } satisfies FaultTable;

@@ -13,8 +13,6 @@ export const RESOLVER_FAULTS = {
       `it resolves no public names through ${servers}: fix those servers, or specify others in ARCTIC_DNS_UPSTREAMS`,
     zone_fails: ({ domain }: Facts<"domain">) =>
       `it resolves no names in ${domain}: make that domain's servers answer the gateways, or choose others with arctic names forward ${domain} --to ADDRESS`,
-    dataplane_outdated: () =>
-      "it resolves no names, because its data plane is older than its agent: systemctl restart arctic-dataplane",
     own_traffic_off: ({ domain }: Facts<"domain">) =>
       `it cannot forward ${domain}, because its own programs cannot reach other sites: set ARCTIC_OWN_TRAFFIC=on, and give arctic-dataplane CAP_SYS_ADMIN`,
   },

@@ -56,6 +56,14 @@ const withExtras: Extension = ({ state, apply, own, dialer, heartbeats }) => ({
 /**
  * Creates a node: a peer's registry, its links and its view of other peers. It does nothing by itself. Its host feeds
  * it inputs and performs the effects. Throws an Error if the license does not verify under the roots.
+ *
+ * @example
+ * ```ts
+ * const node = createClusterNode(options);
+ * const now = { wall: Date.now(), monotonic: performance.now() };
+ * const { effects, rejection } = node.handle({ type: "write", kind: "app.note", id: "greeting", body: { text: "Hello" } }, now);
+ * for (const effect of effects) perform(effect);
+ * ```
  */
 export function createClusterNode(options: NodeOptions): ClusterNode {
   return new Node(new NodeState(options, kindTable(options.kinds)), [withExtras]);

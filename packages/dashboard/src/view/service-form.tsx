@@ -1,5 +1,6 @@
 import type { Peer, RouteInput, Service } from "@arctic/client";
-import { isUnknownField } from "@arctic/controlplane";
+import { isUnknownField } from "@arctic/client/portable";
+
 import { useState } from "preact/hooks";
 import { RequestError, request } from "../api/request.ts";
 import { Card, Field } from "../parts/parts.tsx";

@@ -1,4 +1,4 @@
-import type { Peer, Trace, TraceRequest } from "@arctic/client";
+import type { NamedEnd, Peer, Trace, TraceRequest } from "@arctic/client";
 import {
   atSessionGateway,
   clientAddresses,
@@ -6,11 +6,11 @@ import {
   entryFor,
   gatewayFor,
   stepsOf,
-  traceToName,
+  traceBothEnds,
 } from "@arctic/controlplane";
 import { networksOfDevice } from "@arctic/core/access";
 import { parseAnyAddress } from "@arctic/core/cidr";
-import { RequestError, request } from "../api/request.ts";
+import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { NameInput } from "../parts/name-input.tsx";
 import { Card, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
@@ -125,7 +125,7 @@ async function runTrace(
   const destination = addressIn("destination") ?? "";
   const isNamed = client !== undefined && parseAnyAddress(client) === undefined;
   // The trace itself reports a client that is not a valid name.
-  const [source = client] = isNamed ? await clientAddresses(tracer, client, destination).catch(() => []) : [];
+  const [source = client] = isNamed ? await clientAddresses(addressesOf, client, destination).catch(() => []) : [];
   const port = typed("port");
   const protocol = typed("protocol") ?? (port === undefined ? "icmp" : "tcp");
   const asked = { source, destination, port, protocol, service_id: typed("service") } as TraceRequest;
@@ -140,20 +140,19 @@ async function runTrace(
     peers.find(({ is_local }) => is_local);
   if (entry === undefined) throw new Error("this peer is no longer a member of the cluster");
   if (entry.is_down) return { source, hops: [deadGatewayHop(entry)], entry, asked };
-  return { ...(await traceToName(tracer, entry, asked)), entry, asked };
+  return { ...(await traceBothEnds(tracer, entry.id, asked)), entry, asked };
 }
 
-function tracerOf(peers: readonly Peer[]): Parameters<typeof traceToName>[0] {
+function tracerOf(peers: readonly Peer[]): Parameters<typeof traceBothEnds>[0] {
   return {
     trace: (peer, body) => request("POST", "/v1/trace", { peer, body }),
     exitOf: async (service) => {
       const { target_peer_id: id } = await request("GET", `/v1/services/${service}`);
       return { id, name: nameOf(peers, id) };
     },
-    addressesOf: (name, peer) =>
-      request("GET", `/v1/access/addresses?${new URLSearchParams({ name })}`, { peer }).catch((error) => {
-        if (error instanceof RequestError && error.status === 404) return undefined;
-        throw error;
-      }),
   };
+}
+
+function addressesOf(name: string): Promise<NamedEnd> {
+  return request("GET", `/v1/access/addresses?${new URLSearchParams({ name })}`);
 }

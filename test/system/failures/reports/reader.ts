@@ -6,7 +6,7 @@ import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { createClient, type Overview } from "@arctic/agent/client";
+import { createClient, type Overview } from "@arctic/client";
 import { siteState } from "@arctic/controlplane";
 import { arctic } from "../../../../packages/cli/src/arctic.ts";
 import type { KnownCluster } from "../../../../packages/cli/src/config/config.ts";

@@ -12,8 +12,8 @@ import {
   subjectOf,
 } from "@arctic/core";
 import type { Clock } from "../../base/host/clock.ts";
-import { STAND_IN_CANNOT_DECIDE } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { STAND_IN_CANNOT_DECIDE } from "../../stored/hashed-secrets.ts";
 import type { RequestHeaders } from "../http/message.ts";
 import { throwIfRejected } from "../http/refusals.ts";
 import type { Caller } from "./token.ts";
@@ -26,8 +26,6 @@ export interface WantedDecision {
   readonly kind: "admission" | "revocation" | "credential" | "rotation" | "policy";
   /** The id of the subject. Absent if the operator chooses it. */
   readonly id?: string;
-  /** The decision's index in the header, if the request needs several decisions. */
-  readonly position?: number;
   /** The details that a caller needs to sign the decision itself. */
   readonly details?: Readonly<Record<string, unknown>>;
   /** Signs the decision on this peer, for a caller that has given this peer its secret. */
@@ -41,22 +39,18 @@ interface DecisionRequest {
   readonly headers: RequestHeaders;
 }
 
-/** Returns the caller's own decision in the request, if any. Throws Refusal if it is malformed or does not fit the request. */
-export function decisionIn(
-  { peer, caller, headers }: DecisionRequest,
-  { kind, id, position = 0 }: Pick<WantedDecision, "kind" | "id" | "position">,
-): SignedRecord | undefined {
+/** Returns the caller's own decisions in the request. Throws Refusal if one is malformed, or of another kind. */
+export function decisionsIn({ peer, caller, headers }: DecisionRequest, kind: WantedDecision["kind"]): SignedRecord[] {
   if (caller?.hasStandIn === true) throw new Refusal("FORBIDDEN", STAND_IN_CANNOT_DECIDE);
-  const text = headers.get(DECISION_HEADER)?.split(",")[position];
-  if (text === undefined) return undefined;
-  const record = recordFrom(text);
-  if (record.kind !== kind || (id !== undefined && subjectOf(record.id) !== id))
-    throw new Refusal("INVALID_REQUEST", `X-Arctic-Decision: not the ${kind}${id === undefined ? "" : ` of ${id}`}`);
-  if (isSignedByCaller(peer, caller, record)) return record;
-  throw new Refusal("FORBIDDEN", "X-Arctic-Decision: the caller did not sign this decision");
+  return (headers.get(DECISION_HEADER)?.split(",") ?? []).map((text) => {
+    const record = recordFrom(text);
+    if (record.kind !== kind) throw new Refusal("INVALID_REQUEST", `X-Arctic-Decision: not the ${kind}`);
+    if (isSignedByCaller(peer, caller, record)) return record;
+    throw new Refusal("FORBIDDEN", "X-Arctic-Decision: the caller did not sign this decision");
+  });
 }
 
-/** Like {@link decisionIn}, for the policy records in the body of a change set. */
+/** Like {@link decisionsIn}, for the policy records in the body of a change set. */
 export function decisionsInBody(
   peer: LocalPeer,
   caller: Caller | undefined,
@@ -93,9 +87,11 @@ function recordFrom(text: string): SignedRecord {
  * Throws Refusal if there is no decision, or if it does not fit the request.
  */
 export function decisionOf(signer: Signer, request: DecisionRequest, wanted: WantedDecision): SignedRecord {
-  const attached = decisionIn(request, wanted);
-  if (attached !== undefined) return attached;
   const { kind, id, details, sign } = wanted;
+  const [attached] = decisionsIn(request, kind);
+  if (attached !== undefined && id !== undefined && subjectOf(attached.id) !== id)
+    throw new Refusal("INVALID_REQUEST", `X-Arctic-Decision: not the ${kind} of ${id}`);
+  if (attached !== undefined) return attached;
   const { peer, caller } = request;
   // A caller rotates only its own key.
   const ended = kind === "rotation" ? caller?.clientId : id;
@@ -114,7 +110,7 @@ export const SIGN_ELSEWHERE =
   "an operator has to sign this: use the CLI, or a token that this peer issued since its last start";
 
 /** The parts of the agent that signing needs. */
-interface Signer {
+export interface Signer {
   readonly crypto: Crypto;
   readonly clock: Clock;
 }

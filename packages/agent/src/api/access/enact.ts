@@ -1,15 +1,19 @@
-import { type SigningFacts, type Statement, signStatement, withKnowledge } from "@arctic/client/signing";
-import { isRecordOf, knowledgeFor, Refusal } from "@arctic/controlplane/agent";
-import { type Decider, rfc3339FromMs, type SignedRecord } from "@arctic/core";
-import { policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
-import { signsRemovals } from "../../compat/old-callers.ts";
+import { signSet } from "@arctic/client/internal";
+import { recordAbout, type SigningFacts, type Statement, withKnowledge } from "@arctic/client/signing";
+import { knowledgeFor, Refusal, recordsFor } from "@arctic/controlplane/agent";
+import { rfc3339FromMs, type SignedRecord } from "@arctic/core";
+import { basisOf, LEVEL, policyBody, type Subject } from "@arctic/core/access";
+import { isShadow } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { applyDecisions, type WantedDecision } from "./decision.ts";
+import { applyDecisions, deciderOf, SIGN_ELSEWHERE, type Signer } from "./decision.ts";
+import type { Caller } from "./token.ts";
 
 /** The parts of a request that are needed to obtain the caller's signature. */
 export interface Signing {
   readonly peer: () => LocalPeer;
-  readonly decide: (wanted: WantedDecision) => SignedRecord;
+  readonly context: Signer;
+  readonly caller: Caller | undefined;
+  readonly attachedDecisions: (kind: "policy") => readonly SignedRecord[];
 }
 
 /**
@@ -29,49 +33,39 @@ export function enactAll(call: Signing, statements: readonly Statement[], facts:
   return records.filter(isForLater);
 }
 
-/**
- * Returns the caller's records for the statements. A caller may read only the first statement from the details, and may
- * omit the records for later.
- */
+/** Returns the caller's records for the statements. A caller may omit all bases and removals, and the records for later. */
 function signedAll(call: Signing, requested: readonly Statement[], facts: SigningFacts): SignedRecord[] {
-  const { policy } = call.peer();
-  const knowledge = knowledgeFor(call.peer(), requested);
+  const peer = call.peer();
+  const knowledge = knowledgeFor(peer, requested);
   const full = withKnowledge(requested, knowledge);
   const first = full[0] as Statement;
-  const after = Math.max(...full.map(({ subject }) => policy.changedAt(subject)));
+  const after = Math.max(...full.map(({ subject }) => peer.policy.changedAt(subject)));
   const details = {
+    kind: "policy",
     subject: first.subject,
     ...policyBody(first.value),
     after: rfc3339FromMs(after),
     facts: { ...facts, knowledge },
+    level: LEVEL,
   };
-  const records: SignedRecord[] = [];
-  const decide = (statement: Statement): SignedRecord => {
-    const sign = (by: Decider) => signStatement({ ...by, after }, statement, records);
-    return call.decide({ kind: "policy", position: records.length, details, sign });
-  };
+  const attached = call.attachedDecisions("policy").filter((record) => !isShadow(record));
+  if (attached.length === 0) {
+    const by = deciderOf(call.context, peer, call.caller);
+    if (by === undefined) throw new Refusal("SIGNATURE_NEEDED", SIGN_ELSEWHERE, details);
+    return signSet({ ...by, after }, [full]);
+  }
 
-  const firstRecord = decide(first);
-  if (requested.length === 1 && first.notes === undefined && policySubjectOf(firstRecord.id) !== first.subject)
+  if (requested.length === 1 && first.notes === undefined && recordAbout(first.subject, attached) === undefined)
     throw new Refusal("INVALID_REQUEST", `X-Arctic-Decision: not a policy record about ${first.subject}`);
-  const withRemovals = signsRemovals(firstRecord);
-  if (!withRemovals && policy.needsBasis(first.value))
+  const hasBasis = attached.some((record) => basisOf(record) !== undefined);
+  if (!hasBasis && peer.policy.needsBasis(first.value))
     throw new Refusal(
       "KEY_REVOKED",
-      `the key of ${first.subject} was revoked, and this API client is too old to reinstate it: upgrade the client, or give the device a new key`,
+      `the key of ${first.subject} was revoked, and a record without a basis cannot reinstate it: sign the basis too, or give the device a new key`,
     );
-
-  for (const statement of withRemovals ? full : requested) {
-    let record: SignedRecord;
-    try {
-      record = records.length === 0 ? firstRecord : decide(statement);
-    } catch (error) {
-      if (statement.is_for_later && error instanceof Refusal && error.code === "SIGNATURE_NEEDED") break;
-      throw error;
-    }
-    if (!isRecordOf(call.peer(), record, statement, records))
-      throw new Refusal("SIGNATURE_NEEDED", `${statement.subject} has changed in the meantime: sign it again`, details);
-    records.push(record);
-  }
-  return records;
+  const statements = hasBasis ? full : requested;
+  const records = recordsFor(peer, statements, attached);
+  const missing = statements[records.length];
+  if (missing === undefined || missing.is_for_later) return records;
+  throw new Refusal("SIGNATURE_NEEDED", `${missing.subject} has changed in the meantime: sign it again`, details);
 }

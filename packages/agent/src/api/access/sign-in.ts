@@ -9,7 +9,7 @@ import {
   type OperatorKey,
   operatorKeyFrom,
 } from "@arctic/core";
-import { signInOldClient } from "../../compat/old-clients.ts";
+import { signInOldClient } from "../../stored/hashed-secrets.ts";
 
 /** The keys that a client id and its secret unlock. */
 export interface SignIn {

@@ -19,8 +19,8 @@ import {
   type Scope,
 } from "@arctic/core";
 import { decodeJwt, decodeProtectedHeader, errors, type JWTPayload, jwtVerify } from "jose";
-import { readOldToken } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { readOldToken } from "../../stored/hashed-secrets.ts";
 import { type SignIn, signIn } from "./sign-in.ts";
 
 const crypto = cryptoFromNode(nodeCrypto);

@@ -4,8 +4,6 @@ import type { PolicyChange } from "@arctic/client/schema";
 import { type ChangePlan, type ChangeScene, type Requested, validateChanges } from "@arctic/controlplane/agent";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { deviceVersionsIn } from "@arctic/core/access";
-import { DELEGATION, isResumingBatch } from "@arctic/core/internal";
-import { isSignedWithout, signsSuspensions } from "../../compat/old-callers.ts";
 import type { Call } from "../resources/context.ts";
 import { openTickets } from "../tickets/open-tickets.ts";
 
@@ -22,10 +20,7 @@ export function planChanges(call: Request, changes: readonly Requested[], extras
   return validateChanges(sceneOf(call, extras), changes);
 }
 
-function sceneOf(
-  { peer: getPeer, context, caller }: Request,
-  { joining = [], signed = () => [] }: Extras,
-): ChangeScene {
+function sceneOf({ peer: getPeer, context }: Request, { joining = [], signed = () => [] }: Extras): ChangeScene {
   const peer = getPeer();
   let invited: ReadonlySet<string> | undefined;
   return {
@@ -36,10 +31,6 @@ function sceneOf(
       invited ??= new Set(openTickets(peer, context.tickets, context.clock.now()).tickets.map(({ id }) => id));
       return invited;
     },
-    signsSuspensions: () => signsSuspensions(signed()),
-    leavesGatewaysClosed: (rule) => isSignedWithout(signed(), `rule:${rule}`, "opens_gateways"),
-    omitsMaxAge: () => isSignedWithout(signed(), DELEGATION, "max_age_seconds"),
-    isResuming: isResumingBatch(caller?.batch),
     signedDevices: () => deviceVersionsIn(signed().flatMap((record) => (isTombstone(record) ? [] : record))),
   };
 }

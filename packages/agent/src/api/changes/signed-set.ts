@@ -3,6 +3,7 @@
 import { signSet } from "@arctic/client/internal";
 import { firstMismatch, Refusal, type Unsigned } from "@arctic/controlplane/agent";
 import { rfc3339FromMs, type SignedRecord } from "@arctic/core";
+import { LEVEL } from "@arctic/core/access";
 import { deciderOf, SIGN_ELSEWHERE } from "../access/decision.ts";
 import type { Call } from "../resources/context.ts";
 
@@ -17,7 +18,7 @@ export function signedSetOf(
 ): readonly SignedRecord[] {
   const peer = call.peer();
   const after = groups.flat().reduce((latest, { subject }) => Math.max(latest, peer.policy.changedAt(subject)), 0);
-  const details = { after: rfc3339FromMs(after), facts_by_change: factsByChange };
+  const details = { after: rfc3339FromMs(after), facts_by_change: factsByChange, level: LEVEL };
   if (attached === undefined) {
     const by = deciderOf(call.context, peer, call.caller);
     if (by === undefined) throw new Refusal("SIGNATURE_NEEDED", SIGN_ELSEWHERE, details);

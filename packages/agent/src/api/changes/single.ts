@@ -7,13 +7,12 @@ import { enactAll } from "../access/enact.ts";
 import type { Call } from "../resources/context.ts";
 import { planChanges } from "./plan.ts";
 
-type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller" | "conditions" | "attachedDecision" | "decide">;
+type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller" | "conditions" | "attachedDecisions">;
 
 /** Validates and stores one change. Throws Refusal if the change is refused, or if the caller must sign it first. */
 export function enactChange(call: Request, change: PolicyChange): void {
   const requested: Requested = { ...change, conditions: call.conditions };
-  // The second record of a device may be its suspension.
-  const signed = () => [0, 1].flatMap((position) => call.attachedDecision("policy", position) ?? []);
+  const signed = () => call.attachedDecisions("policy");
   const [planned] = planChanges(call, [requested], { signed }).planned as [Planned];
   if (planned.facts === undefined) return;
   const { tickets } = call.context;

@@ -88,7 +88,7 @@ function eventsFrom(peer: LocalPeer, notice: PeerNotice): ClusterEvent[] {
       return [{ type: "license", license_id: license.license_id, state: licenseState }];
     }
     case "cluster_changed": {
-      return [{ type: "cluster", cluster_id: peer.node.cluster.id, cluster_id_aliases: [] }];
+      return [{ type: "cluster", cluster_id: peer.node.cluster.id }];
     }
     case "stopped":
       return [{ type: "closed", code: "STOPPED", error: "the agent is stopping: open the stream again in a moment" }];

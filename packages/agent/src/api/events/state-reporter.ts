@@ -16,7 +16,6 @@ import { SESSION_CLAIMS } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
 import { TokenBucket } from "@arctic/core/internal/pacing";
 import type { Clock } from "../../base/host/clock.ts";
-import { ownProblems } from "../../compat/peers/old-peers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { noteAbsences } from "../../peer/presence.ts";
 import type { Tickets } from "../../storage/state/tickets.ts";
@@ -46,18 +45,14 @@ export function reportStates(peer: LocalPeer, { clock }: { readonly clock: Clock
   const updateStateReport = keepRecord(peer, clock, STATE_REPORT, (held) => {
     noteAbsences(peer);
     const report = currentReport(peer, peersWithoutAgent(peer, absenceByPeer, clock.now()));
-    const { newest, problems, faults = [], networks = {}, without_agent } = report;
-    const isEmpty = [newest, problems, faults, Object.keys(networks), without_agent].every(
-      ({ length }) => length === 0,
-    );
+    const { newest, faults = [], networks = {}, without_agent } = report;
+    const isEmpty = [newest, faults, Object.keys(networks), without_agent].every(({ length }) => length === 0);
     return held === undefined && isEmpty ? undefined : report;
   });
   // Report even before the host is a gateway: its twin must know its addresses from the first packet on.
   keepRecord(peer, clock, GATEWAY_REPORT, (held) => {
     const { gateway } = peer.dataplane;
-    if (gateway === undefined) return held;
-    // A deleted record could never be written again, so write an empty record instead.
-    return gateway === "unsupported" ? held && {} : fittedReport(gateway);
+    return gateway === undefined ? held : fittedReport(gateway);
   });
   keepRecord(peer, clock, SESSION_CLAIMS, (held) => {
     const { identity, policy, devices } = peer;
@@ -124,7 +119,7 @@ function currentReport(peer: LocalPeer, withoutAgent: readonly PeerId[]): StateR
   }
   const faults = ownFaults(peer).filter(({ code }) => entryOf(code).severity !== "note" && !entryOf(code).isOfCluster);
   const site = { faults, networks: ownNetworkStates(peer) };
-  return stateReportOf(stateById, withoutAgent, ownProblems(peer), site);
+  return stateReportOf(stateById, withoutAgent, site);
 }
 
 /** When this peer found another peer down, and since when that peer's data plane answers. Both by the wall clock. */

@@ -98,7 +98,7 @@ function firstReached({ peer, context, body }: Call<"checkMove">): Promise<Membe
   });
 }
 
-function factsOf({ policy, node }: LocalPeer): MergeFacts {
+function factsOf({ policy, node }: LocalPeer): Omit<MergeFacts, "license_root"> {
   const subjects = new Set(node.registry.live("policy").map(({ id }) => policySubjectOf(id)));
   const items = [...subjects].filter((subject) => /^(network|device|failover|rule|server|domain):[^:]+$/.test(subject));
   const isDeleted = (subject: string) => policy.recordOf(subject)?.body.deleted === true;

@@ -9,8 +9,9 @@ import { listReader } from "@arctic/core/readers";
 import type { FlowQuery, FlowRecord, FlowSearch } from "@arctic/dataplane";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { type Handlers, reply } from "../resources/context.ts";
+import { askDataplane } from "../resources/report.ts";
 import { type AddressBook, addressBookOf, enrolmentsIn, type MachineSelection } from "./address-book.ts";
-import { askMeter, hasLocalClient, hasLocalServer, portText } from "./meter.ts";
+import { hasLocalClient, hasLocalServer, portText } from "./meter.ts";
 
 /** The longest list that the data plane accepts. */
 const MOST_ITEMS = 256;
@@ -27,7 +28,7 @@ export const flowHandlers: Pick<Handlers, "listFlows"> = {
       ...periodOf(query),
       limit: query.limit ?? 50,
     };
-    const search = await askMeter(context, (dataplane) => dataplane.flows(request));
+    const search = await askDataplane({ context }, (dataplane) => dataplane.flows(request));
     const flows = search.flows
       .map((record) => flowOf(book, record))
       .filter(({ client }) => clients?.includes(client) ?? true)

@@ -1,23 +1,7 @@
-/** Queries the data plane's traffic meter, and interprets the fields of its replies. */
+/** Interprets the fields in the replies of the data plane's traffic meter. */
 
-import { Refusal } from "@arctic/controlplane/agent";
 import { formatPorts, hasPorts, ICMPV6, PROTOCOLS } from "@arctic/core/access";
-import type { DataplaneClient, FlowSide } from "@arctic/dataplane";
-import { isUnknownCall } from "../../compat/dataplane.ts";
-import type { ApiContext } from "../resources/context.ts";
-import { askDataplane } from "../resources/report.ts";
-
-/** Throws Refusal if the data plane does not run, or is too old to measure traffic. */
-export async function askMeter<T>(context: ApiContext, ask: (dataplane: DataplaneClient) => Promise<T>): Promise<T> {
-  const answer = await askDataplane({ context }, (dataplane) =>
-    ask(dataplane).catch((error: unknown) => {
-      if (isUnknownCall(error)) return undefined;
-      throw error;
-    }),
-  );
-  if (answer !== undefined) return answer;
-  throw new Refusal("CONFLICT", "the data plane is older than the agent: upgrade and restart arctic-dataplane");
-}
+import type { FlowSide } from "@arctic/dataplane";
 
 export const hasLocalClient = (side: FlowSide): boolean => side === "entry" || side === "both";
 export const hasLocalServer = (side: FlowSide): boolean => side === "exit" || side === "both";

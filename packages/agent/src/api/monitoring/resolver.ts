@@ -15,7 +15,7 @@ const MAX_LANS = 256;
 export const resolverHandlers: Pick<Handlers, "getResolver" | "putResolver"> = {
   getResolver: async (call) => {
     const { metadata, policy } = call.peer();
-    const report = await askDataplane(call, async (dataplane) => dataplane.resolver?.());
+    const report = await askDataplane(call, async (dataplane) => dataplane.resolver());
     const { is_running = false, upstreams = [], clients = [] } = report ?? {};
     const nameByAddress = new Map(policy.allDevices.map(({ address, name }) => [address, name]));
     return reply({

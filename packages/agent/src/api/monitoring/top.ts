@@ -1,14 +1,15 @@
 /** Answers `arctic top` for this gateway. The data plane measures, and the agent adds the names. */
 import { rfc3339FromMs } from "@arctic/core";
 import { type Handlers, reply } from "../resources/context.ts";
+import { askDataplane } from "../resources/report.ts";
 import { addressBookOf } from "./address-book.ts";
-import { askMeter, hasLocalClient, hasLocalServer, portText } from "./meter.ts";
+import { hasLocalClient, hasLocalServer, portText } from "./meter.ts";
 
 const WINDOW_MS = 1_000;
 
 export const topHandlers: Pick<Handlers, "getTop"> = {
   getTop: async ({ context, peer, query: { limit = 10 } }) => {
-    const top = await askMeter(context, (dataplane) => dataplane.top({ window_ms: WINDOW_MS, limit }));
+    const top = await askDataplane({ context }, (dataplane) => dataplane.top({ window_ms: WINDOW_MS, limit }));
     const book = addressBookOf(peer());
     const now = context.clock.now();
     return reply({

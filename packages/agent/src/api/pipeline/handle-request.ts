@@ -4,10 +4,8 @@ import type { OperationName } from "@arctic/client/schema";
 import { createRequestId } from "@arctic/client/signing";
 import { Refusal } from "@arctic/controlplane/agent";
 import { LIMITS, type PeerId } from "@arctic/core";
-import { checkUpgradeState } from "../../compat/api/cluster-upgrade.ts";
-import { signsApprovals } from "../../compat/old-callers.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { DECISION_HEADER, decisionIn, decisionOf } from "../access/decision.ts";
+import { DECISION_HEADER, decisionOf, decisionsIn } from "../access/decision.ts";
 import { checkLicense } from "../access/license-state.ts";
 import { type Caller, callerName } from "../access/token.ts";
 import { changeSetHandlers } from "../changes/handlers.ts";
@@ -38,6 +36,7 @@ import { atPrimary } from "../relaying/primary.ts";
 import { relay, wantedPeer } from "../relaying/relay.ts";
 import { SEEN_HEADER, type SeenRecords, seenIn, withStoredRecords } from "../relaying/seen-records.ts";
 import { clusterHandlers } from "../resources/cluster.ts";
+import { checkUpgradeState } from "../resources/cluster-upgrade.ts";
 import type { ApiContext, Call, Handler, Handlers } from "../resources/context.ts";
 import { credentialHandlers } from "../resources/credentials.ts";
 import { dashboardHandlers } from "../resources/dashboard.ts";
@@ -224,10 +223,8 @@ async function performAndApprove(state: ApiState, request: Request, notes: Notes
   if (caller?.operator === undefined || route.operation.access !== "services.write" || answer.status >= 300)
     return answer;
   const peer = () => requirePeer(state.context);
-  const decide: Call<OperationName>["decide"] = (wanted) =>
-    decisionOf(state.context, { peer: peer(), caller, headers: { get: () => null } }, wanted);
   const write = { name: route.name, params: route.params, body: parseParts(route, incoming, bytes).body };
-  return approveWrite({ peer, decide }, write, answer);
+  return approveWrite({ peer, context: state.context, caller, attachedDecisions: () => [] }, write, answer);
 }
 
 async function perform(state: ApiState, request: Request, notes: Notes): Promise<Answer> {
@@ -281,10 +278,9 @@ async function performHere({ context }: ApiState, request: Request, notes: Notes
     caller,
     origin,
     conditions: conditionsFrom(headers),
-    signsApprovals: signsApprovals(origin.type === "http", headers.get("user-agent")),
     baseUrl,
     peer,
-    attachedDecision: (kind, position = 0) => decisionIn({ peer: peer(), caller, headers }, { kind, position }),
+    attachedDecisions: (kind) => decisionsIn({ peer: peer(), caller, headers }, kind),
     decide: (wanted) => decisionOf(context, { peer: peer(), caller, headers }, wanted),
   } as Call<OperationName>);
   if (result.type === "relay") {

@@ -17,12 +17,10 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, type Signing } from "../access/enact.ts";
 import type { Answer } from "../http/message.ts";
 import { type Handlers, reply } from "../resources/context.ts";
-import { peersWithout } from "../resources/peer-state.ts";
+import { outdatedPeers } from "../resources/peer-state.ts";
 import { hasScope } from "../resources/report.ts";
 import { serviceEtag, serviceRecord } from "../resources/service-records.ts";
 import { conflictFaults } from "./conflicts.ts";
-import { gatewaysWithoutResolver } from "./names.ts";
-import { gatewaysWithoutEnrolments } from "./sign-in.ts";
 
 export const approvalHandlers: Pick<Handlers, "getAccess" | "requireApproval" | "approveService" | "endService"> = {
   getAccess: (call) => {
@@ -94,14 +92,12 @@ export function accessStatusOf(peer: LocalPeer): AccessStatus {
   ]);
   return {
     requires_approval: peer.policy.requiresApproval,
-    outdated_peers: peersWithout(peer, "knowsNetworks"),
-    peers_without_revocations: peersWithout(peer, "enforcesRevocations"),
-    gateways_without_resolver: gatewaysWithoutResolver(peer),
-    gateways_without_enrolments: gatewaysWithoutEnrolments(peer),
+    outdated_peers: outdatedPeers(peer),
+    peers_without_revocations: [],
+    peers_without_change_sets: [],
     delegated_groups: peer.policy.delegation && delegatedGroups(peer.policy.delegation),
     empty_groups: groupsInRules.filter((group) => !withMembers.has(group)).sort(),
     revision: rfc3339FromMs(latestOf(peer.node.registry.live("policy"))),
-    peers_without_change_sets: peersWithout(peer, "knowsChangeSets"),
     faults: conflictFaults(peer),
   };
 }

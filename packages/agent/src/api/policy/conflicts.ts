@@ -20,7 +20,6 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
     const { items, ...next } = pageOf(conflictsOf(peer()), ({ subject }) => subject, query);
     return reply({ conflicts: items, ...next });
   },
-  // Signing the kept version again also corrects the peers that do not enforce revocations.
   dismissConflict: (call) => {
     const { subject, value } = call.body;
     const scope = subject.startsWith("approval:") ? "services.write" : "access.write";
@@ -30,8 +29,7 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
     if (conflict === undefined) throw new Refusal("NOT_FOUND", `${subject} has no conflict: see arctic conflicts list`);
     if (!isSameValue(conflict.kept.value, value))
       throw new Refusal("PRECONDITION_FAILED", `${subject} has changed since it was read: look at the conflict again`);
-    const facts = { had_network: conflict.discarded.some((version) => version.value?.network !== undefined) };
-    enactAll(call, dismissalStatements(subject as Subject, value, facts), facts);
+    enactAll(call, dismissalStatements(subject as Subject, value));
     return reply(undefined);
   },
 };

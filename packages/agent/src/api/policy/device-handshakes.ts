@@ -7,7 +7,6 @@ import { isDown } from "@arctic/controlplane/agent";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as z from "zod";
 import { parsedCall } from "../../base/transport/call-text.ts";
-import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { callMember } from "../relaying/forwarding.ts";
 import type { ApiContext } from "../resources/context.ts";
@@ -25,7 +24,7 @@ const answerSchema = z.discriminatedUnion("type", [
     /** `is_live`: the handshake's session is still valid. */
     handshakes: z.array(z.object({ key: z.string(), at: instant, is_live: z.boolean() })),
   }),
-  z.object({ type: z.literal("unknown"), cause: z.enum(["gateway_down", "no_answer", "no_dataplane", "outdated"]) }),
+  z.object({ type: z.literal("unknown"), cause: z.enum(["gateway_down", "no_answer", "no_dataplane"]) }),
 ]);
 
 /** The handshakes that a gateway has seen for some keys, or why they are unknown. */
@@ -63,8 +62,7 @@ async function askMember(peer: LocalPeer, gateway: PeerId, keys: readonly string
     return { type: "unknown", cause: "gateway_down" };
   const outcome = await callMember(peer, gateway, JSON.stringify({ question: "handshakes", keys }));
   if (outcome.type === "failed") return { type: "unknown", cause: "no_answer" };
-  // An agent that does not know the query treats it as a malformed relayed request.
-  return parsedCall(answerSchema, outcome.body) ?? { type: "unknown", cause: "outdated" };
+  return parsedCall(answerSchema, outcome.body) ?? { type: "unknown", cause: "no_answer" };
 }
 
 async function ownHandshakes(context: ApiContext, keys: readonly string[]): Promise<HandshakeAnswer> {
@@ -78,7 +76,5 @@ async function ownHandshakes(context: ApiContext, keys: readonly string[]): Prom
     const at = present ?? rememberedByKey.get(key);
     return at === undefined ? [] : { key, at, is_live: present !== undefined && now - Date.parse(at) < SESSION_MS };
   });
-  const { remembersHandshakes } = capabilitiesOfDataplane({ devices: report });
-  if (!remembersHandshakes && handshakes.length === 0) return { type: "unknown", cause: "outdated" };
   return { type: "seen", complete_since: report.history?.complete_since ?? rfc3339FromMs(now), handshakes };
 }

@@ -141,7 +141,6 @@ const CAUSES = {
   gateway_down: "is down",
   no_answer: "did not answer",
   no_dataplane: "cannot reach its data plane",
-  outdated: "runs an older version of Arctic",
 } as const;
 
 const time = (instant: string): string => instant.replace(/\.\d+Z$/, "Z");

@@ -3,9 +3,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { MAX_IMPORTED } from "@arctic/client/schema";
 import { shortNames } from "@arctic/controlplane";
-import { type DeviceService, probesOfTwins, Refusal } from "@arctic/controlplane/agent";
+import { type DeviceService, Refusal } from "@arctic/controlplane/agent";
 import { failoverOf, wireguardPublicKey } from "@arctic/core/access";
-import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import { settingsFor } from "../../gateway/failover/gateway-keys.ts";
 import { wiredAddresses } from "../../gateway/network/own-addresses.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -22,10 +21,7 @@ export const importedServerHandlers: Pick<
     const is_port_taken = await isPortTaken(call, call.body.port);
     const peer = call.peer();
     checkFilesSurvive(peer, call.body, await connectedKeys(call));
-    // Ask the data plane itself, because a host that has just started has no report yet.
-    const gateway = await askDataplane(call, (dataplane) => dataplane.gateway({ twins: probesOfTwins(peer) }));
-    const canKeepAddress = gateway.plan_level !== undefined;
-    return reply({ is_port_taken, ...(canKeepAddress && { addresses: wiredAddresses() }) });
+    return reply({ is_port_taken, addresses: wiredAddresses() });
   },
   putImportedServer: async (call) => {
     const peer = call.peer();
@@ -63,8 +59,6 @@ function store(peer: LocalPeer, imported_server: LocalMetadata["imported_server"
 async function isPortTaken(call: Pick<Call<"putImportedServer">, "context">, port: number): Promise<boolean> {
   const devices = await askDataplane(call, (dataplane) => dataplane.devices({}));
   if (devices.missing !== undefined) throw new Refusal("CONFLICT", devices.missing);
-  if (!capabilitiesOfDataplane({ devices }).canImport)
-    throw new Refusal("CONFLICT", "this gateway's data plane is too old to import a server: upgrade Arctic there");
   return (await askDataplane(call, (dataplane) => dataplane.devices({ check_port: port }))).is_port_taken === true;
 }
 

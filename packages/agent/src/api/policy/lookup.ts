@@ -15,7 +15,6 @@ import { atItsSite } from "@arctic/core/access";
 import { formatAddress, isInCidr, parseAddress } from "@arctic/core/cidr";
 import { answersItself } from "@arctic/core/internal";
 import type { Lookup as Answer } from "@arctic/dataplane";
-import { isUnknownCall } from "../../compat/dataplane.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Call } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
@@ -105,7 +104,7 @@ async function lookUp(call: Call<"trace">, name: string, isRecorded: boolean): P
           addresses: [],
         };
   }
-  const { status, addresses = [] } = (await askResolver(call, name)) ?? {};
+  const { status, addresses } = await askResolver(call, name);
   if (addresses.length === 0) {
     // Do not blame other servers if the resolver does not even answer for the cluster's domain.
     const own = status === "no_answer" ? await resolverHop(call) : undefined;
@@ -123,31 +122,20 @@ async function lookUp(call: Call<"trace">, name: string, isRecorded: boolean): P
   return { name, status: "ok", text: `${resolverTitle(peer)} answers ${name} with ${shown.join(", ")}`, addresses };
 }
 
-/** Asks for both families. Returns undefined if the data plane is too old to have a resolver. */
-function askResolver(call: Call<"trace">, name: string): Promise<Pick<Answer, "status" | "addresses"> | undefined> {
+/** Asks for both families. */
+function askResolver(call: Call<"trace">, name: string): Promise<Pick<Answer, "status" | "addresses">> {
   return askDataplane(call, async (dataplane) => {
-    try {
-      const [ipv4, ipv6] = await Promise.all(
-        (["A", "AAAA"] as const).map((type) => dataplane.lookup?.({ name, type })),
-      );
-      return (
-        ipv4 && {
-          status: ipv4.status,
-          addresses: [...ipv4.addresses.toSorted(), ...(ipv6?.addresses.toSorted() ?? [])],
-        }
-      );
-    } catch (error) {
-      if (isUnknownCall(error)) return undefined;
-      throw error;
-    }
+    const [ipv4, ipv6] = await Promise.all([
+      dataplane.lookup({ name, type: "A" }),
+      dataplane.lookup({ name, type: "AAAA" }),
+    ]);
+    return { status: ipv4.status, addresses: [...ipv4.addresses.toSorted(), ...ipv6.addresses.toSorted()] };
   });
 }
 
 /** Explains an answer without addresses. */
-function failureText(peer: LocalPeer, name: string, status: Answer["status"] | undefined): string {
+function failureText(peer: LocalPeer, name: string, status: Answer["status"]): string {
   const gateway = peer.nameOf(peer.identity.peerId);
-  if (status === undefined)
-    return `the data plane of ${gateway} is too old to have a resolver: upgrade and restart arctic-dataplane there`;
   if (status === "no_resolver")
     return `${gateway} runs no resolver: trace from a client in a network, or see arctic status for the cause`;
   const { access, domains, clusterDomain } = peer.policy;
@@ -172,7 +160,7 @@ function failureText(peer: LocalPeer, name: string, status: Answer["status"] | u
 }
 
 /** Whether a server has answered the question, even if with no address. */
-function isDefinite(status: Answer["status"] | undefined): boolean {
+function isDefinite(status: Answer["status"]): boolean {
   return status === "NOERROR" || status === "NXDOMAIN";
 }
 

@@ -1,14 +1,13 @@
 /** Lists and changes named servers, forwarded domains and the cluster domain. */
 
 import type { ClusterDomain, DnsName, Domain, Server } from "@arctic/client/schema";
-import { addressesByGateway, faultsOfDomain, gatewayIdsOf } from "@arctic/controlplane";
+import { addressesByGateway, faultsOfDomain } from "@arctic/controlplane";
 import {
   addressSeenFrom,
   etagFor,
   etagOf,
   existing,
   gatewaysIn,
-  hasNames,
   nameRecordsOf,
   needsResolvers,
 } from "@arctic/controlplane/agent";
@@ -140,19 +139,11 @@ function namesOf(policy: Policy, gateways: Gateways): DnsName[] {
 function resolversOf(policy: Policy, gateways: Gateways): { peer_id: PeerId; name: string; addresses: string[] }[] {
   if (!needsResolvers(policy)) return [];
   return [...addressesByGateway(policy.access, gateways)]
-    .filter(([peer]) => gateways(peer).ignoresNames === false)
+    .filter(([peer]) => gateways(peer).problem === undefined)
     .map(([peer_id, own]) => ({
       peer_id,
       name: gateways(peer_id).name,
       addresses: own.map((address) => addressSeenFrom(peer_id, address)),
     }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-/** Returns the gateways that are too old to have a resolver, or undefined if the cluster misses none. */
-export function gatewaysWithoutResolver(peer: LocalPeer): { peer_id: PeerId; name: string }[] | undefined {
-  if (!hasNames(peer.policy)) return undefined;
-  const gateways = gatewaysOf(peer);
-  const outdated = gatewayIdsOf(peer.policy.access).filter((id) => gateways(id).ignoresNames);
-  return outdated.length === 0 ? undefined : outdated.map((peer_id) => ({ peer_id, name: gateways(peer_id).name }));
 }

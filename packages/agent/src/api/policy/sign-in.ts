@@ -1,10 +1,8 @@
 /** Serves the delegation, the people who sign in, and the set-up of this gateway. */
 
 import type { Delegation, Person } from "@arctic/client/schema";
-import { gatewayIdsOf, knownDevicesOf } from "@arctic/controlplane";
+import { knownDevicesOf } from "@arctic/controlplane";
 import { clientNames, etagOfDelegation, Refusal, termsOf } from "@arctic/controlplane/agent";
-import type { PeerId } from "@arctic/core";
-import { capabilitiesOf } from "@arctic/core/access";
 import { faultText } from "@arctic/core/faults";
 import { personSelector } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -130,16 +128,4 @@ function peopleOf(peer: LocalPeer): Person[] {
       },
     };
   });
-}
-
-/** Returns the gateways that are too old to carry the traffic of enrolled devices, or undefined if no person is affected. */
-export function gatewaysWithoutEnrolments(peer: LocalPeer): { peer_id: PeerId; name: string }[] | undefined {
-  if (peer.policy.delegation === undefined) return undefined;
-  const { access, failovers } = peer.policy;
-  const gateways = new Set([...gatewayIdsOf(access), ...failovers.flatMap(({ peer_ids }) => peer_ids)]);
-  const outdated = [...gateways].flatMap((peer_id) => {
-    const body = peer.bodyOf(peer_id);
-    return body === undefined || capabilitiesOf(body).knowsNames ? [] : { peer_id, name: body.name };
-  });
-  return outdated.length === 0 ? undefined : outdated;
 }

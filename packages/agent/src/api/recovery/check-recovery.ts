@@ -4,7 +4,6 @@ import { Refusal } from "@arctic/controlplane/agent";
 import type { Crypto, License } from "@arctic/core";
 import { lostByRenewal, operatorsOf, type TrustChange } from "@arctic/core/internal";
 import type { Clock } from "../../base/host/clock.ts";
-import { agentsThatUndoRemovals, whyMisread } from "../../compat/api/old-recovery.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { restoredAccess } from "./restored-access.ts";
 
@@ -26,8 +25,8 @@ export function checkRecovery({ context, peer, query }: RecoveryRequest, change:
   throw new Refusal(
     "CONFLICT",
     `nothing was changed, because this would restore access that was removed: ${named.join(", ")}${more}. ` +
-      "To accept that, use the CLI of this agent's release, or repeat the request with restore_access=true",
-    { restored_access: restored, outdated_peers: agentsThatUndoRemovals(peer()) },
+      "To accept that, use the CLI, or repeat the request with restore_access=true",
+    { restored_access: restored },
   );
 }
 
@@ -42,10 +41,7 @@ export function checkRenewal(request: RecoveryRequest, license: License): void {
       `the new license lacks ${lost.join(", ")}, which the current license revokes or lists as an operator: renew the current license instead`,
       { lost },
     );
-  if (trustTermsOf(held) === trustTermsOf(license)) return;
-  const reason = whyMisread(request.context.crypto, peer, license);
-  if (reason !== undefined) throw new Refusal("CONFLICT", reason);
-  checkRecovery(request, { license });
+  if (trustTermsOf(held) !== trustTermsOf(license)) checkRecovery(request, { license });
 }
 
 function trustTermsOf(license: License): string {

@@ -4,7 +4,6 @@ import { isSharedTicket, Refusal } from "@arctic/controlplane/agent";
 import { LIMITS, type PeerView, rfc3339FromMs, SCOPES, scopeName } from "@arctic/core";
 import { faultText } from "@arctic/core/faults";
 import { AGENT_VERSION } from "../../base/host/version.ts";
-import { oldStatusFields } from "../../compat/api/deprecated-fields.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { isHeardOf } from "../../peer/presence.ts";
 import { publicJwk } from "../access/token.ts";
@@ -16,11 +15,11 @@ export const clusterHandlers: Pick<
   Handlers,
   "getIdentity" | "getCertificate" | "getStatus" | "sync" | "getJwks" | "getDiscovery" | "bootstrap" | "join"
 > = {
-  bootstrap: ({ context, body, origin, caller, signsApprovals }) => {
+  bootstrap: ({ context, body, origin, caller }) => {
     if (body.license_root !== undefined && caller?.type !== "recovery")
       throw new Refusal("FORBIDDEN", "body.license_root: only this host's recovery token lets a caller add a root");
     const isTrusted = caller?.type === "recovery" || (origin.type === "http" && origin.isLoopback);
-    return reply(context.bootstrap(body, isTrusted, signsApprovals));
+    return reply(context.bootstrap(body, isTrusted));
   },
   join: async ({ peer, context, body }) => {
     context.join(body);
@@ -104,7 +103,6 @@ function statusOf(peer: LocalPeer): ClusterStatus {
     ...(ending === undefined ? {} : { revoked_by: ending.by, reason: ending.reason }),
     ...(peer.duplicateSeenAt === undefined ? {} : { duplicate_identity_at: rfc3339FromMs(peer.duplicateSeenAt) }),
     dataplane: dataplaneOf(peer),
-    ...oldStatusFields(peer),
   };
 }
 

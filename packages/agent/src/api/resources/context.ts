@@ -39,7 +39,7 @@ export interface ApiContext {
   /** The peer, once this host is bootstrapped. */
   readonly peer: () => LocalPeer | undefined;
   /** Makes this host a peer. An untrusted caller needs a license from a root that is limited to one customer. Throws Refusal. */
-  readonly bootstrap: (request: Bootstrap, isTrusted: boolean, signsApprovals: boolean) => Bootstrapped;
+  readonly bootstrap: (request: Bootstrap, isTrusted: boolean) => Bootstrapped;
   /** Makes this host a member of the cluster that invited it. Throws Refusal. */
   readonly join: (request: Join) => void;
   readonly tickets: Tickets;
@@ -87,12 +87,10 @@ export interface Call<N extends OperationName> {
   readonly peer: () => LocalPeer;
   readonly origin: RequestOrigin;
   readonly conditions: Conditions;
-  /** Whether the caller approves the services that it creates. */
-  readonly signsApprovals: boolean;
   /** `https://host:port` as the caller wrote it. */
   readonly baseUrl: string;
-  /** Returns the caller's signed decision in the request, if any. Throws Refusal if it is of another kind. */
-  readonly attachedDecision: (kind: WantedDecision["kind"], position?: number) => SignedRecord | undefined;
+  /** Returns the caller's signed decisions in the request. Throws Refusal if one is of another kind. */
+  readonly attachedDecisions: (kind: WantedDecision["kind"]) => SignedRecord[];
   /** Returns the caller's signed decision. Throws Refusal if there is none. */
   readonly decide: (wanted: WantedDecision) => SignedRecord;
 }

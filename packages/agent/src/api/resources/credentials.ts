@@ -17,10 +17,8 @@ import {
   scopeName,
 } from "@arctic/core";
 import { revokeKeepingRemovals } from "@arctic/core/internal";
-import { oldCredentialFields } from "../../compat/api/deprecated-fields.ts";
-import { agentsThatUndoRemovals } from "../../compat/api/old-recovery.ts";
-import { clientsWithShownIds } from "../../compat/old-clients.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { clientsWithShownIds } from "../../stored/hashed-secrets.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
@@ -81,7 +79,7 @@ function backdatedRevocation(
   reason: string,
   until: Millis,
 ): SignedRecord {
-  const keepsRemovals = call.query.removals !== "undo" && agentsThatUndoRemovals(call.peer()).length === 0;
+  const keepsRemovals = call.query.removals !== "undo";
   return call.decide({
     kind: "revocation",
     id,
@@ -139,11 +137,8 @@ export function scopesFor(named: readonly string[], granted: readonly Scope[]): 
   );
 }
 
-function credentialFrom(
-  call: Pick<Call<"listCredentials">, "peer" | "caller" | "context">,
-  client: ShownClient,
-): Credential {
-  const { caller, context } = call;
+function credentialFrom(call: Pick<Call<"listCredentials">, "peer" | "caller">, client: ShownClient): Credential {
+  const { caller } = call;
   const peer = call.peer();
   const { clientId, scopes, createdAt, madeBy, ended } = client;
   return {
@@ -155,6 +150,5 @@ function credentialFrom(
     is_shared: clientId === founderOf(peer.node.cluster.id),
     is_current: clientId === caller?.clientId,
     ...(ended === undefined ? {} : { revoked_at: rfc3339FromMs(ended.at), revoked_by: ended.by, reason: ended.reason }),
-    ...oldCredentialFields(peer, client, context.clock.now()),
   };
 }

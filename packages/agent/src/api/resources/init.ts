@@ -2,11 +2,11 @@ import type { InitiatedCluster } from "@arctic/client/schema";
 import { createSecret } from "@arctic/client/signing";
 import { type Losses, lossesWithout } from "@arctic/controlplane";
 import { Refusal } from "@arctic/controlplane/agent";
-import { foundCluster, founderOf, LIMITS, operatorKeyFrom, rfc3339FromMs } from "@arctic/core";
+import { founderOf, LIMITS, operatorKeyFrom, rfc3339FromMs } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
-import { surveyUpgrade, upgradeCluster } from "../../compat/api/cluster-upgrade.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { throwIfRejected } from "../http/refusals.ts";
+import { surveyUpgrade, upgradeCluster } from "./cluster-upgrade.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
 export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "surveyUpgrade" | "upgradeCluster"> = {
@@ -18,7 +18,7 @@ export const initHandlers: Pick<Handlers, "initCluster" | "reopen" | "surveyUpgr
       );
     const until = context.clock.now() + LIMITS.openMs;
     peer().open(until, body.accept_key);
-    return reply({ open_until: rfc3339FromMs(until), fresh_until: rfc3339FromMs(until), loses: lossesOf(peer()) });
+    return reply({ open_until: rfc3339FromMs(until), loses: lossesOf(peer()) });
   },
   surveyUpgrade: ({ peer, context, body }) => reply(surveyUpgrade(peer(), body, context.clock.now())),
   upgradeCluster: ({ peer, context, body }) => {
@@ -60,13 +60,13 @@ function requireAlone(peer: LocalPeer): void {
 }
 
 /** Founds a new cluster with this peer. The operators of the old cluster have no rights in it. */
-function foundNewCluster({ context, signsApprovals }: Call<"initCluster">, peer: LocalPeer): InitiatedCluster {
+function foundNewCluster({ context }: Call<"initCluster">, peer: LocalPeer): InitiatedCluster {
   const { crypto, clock } = context;
   const now = clock.now();
   const secret = createSecret(crypto);
   const operator = operatorKeyFrom(crypto, secret, { now });
   const by = { crypto, operator, customerId: peer.node.cluster.license.customer_id, now };
-  const { clusterId, records } = (signsApprovals ? foundClosedCluster : foundCluster)(by, peer.identity.peerId);
+  const { clusterId, records } = foundClosedCluster(by, peer.identity.peerId);
   throwIfRejected(peer.feed({ type: "move", cluster: clusterId, records }));
   return { cluster_id: clusterId, client_id: operator.clientId, client_secret: secret };
 }

@@ -1,7 +1,7 @@
 import type { AccessStatus, Peer } from "@arctic/client/schema";
 import { isDown, legNameInto, type StateReport } from "@arctic/controlplane/agent";
 import type { PeerId, PeerView } from "@arctic/core";
-import { type Capabilities, capabilitiesOf } from "@arctic/core/access";
+import { isOutdated } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { stateReportOfPeer } from "../../peer/state-report.ts";
@@ -65,10 +65,10 @@ export function ownNetworkStates(peer: LocalPeer): NonNullable<StateReport["netw
 
 export const BEST_FIRST = ["active", "degraded", "inactive"] as const;
 
-/** Returns the other agents whose records show that they lack a capability. */
-export function peersWithout(peer: LocalPeer, capability: keyof Capabilities): AccessStatus["outdated_peers"] {
-  return peer.otherAgents().flatMap(({ peerId }) => {
-    const body = peer.bodyOf(peerId);
-    return body === undefined || capabilitiesOf(body)[capability] ? [] : [{ peer_id: peerId, name: body.name }];
-  });
+/** Returns the other agents that are too old to carry traffic. */
+export function outdatedPeers(peer: LocalPeer): AccessStatus["outdated_peers"] {
+  return peer
+    .otherMembers()
+    .filter(({ peerId }) => isOutdated(peer.bodyOf(peerId)))
+    .map(({ peerId }) => ({ peer_id: peerId, name: peer.nameOf(peerId) }));
 }

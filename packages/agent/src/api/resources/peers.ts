@@ -22,13 +22,11 @@ import {
   rfc3339FromMs,
   type SignedRecord,
 } from "@arctic/core";
-import { capabilitiesOf } from "@arctic/core/access";
-import { nameAddedPeer, oldDeletedPeerFields } from "../../compat/api/deprecated-fields.ts";
-import { ownProblems } from "../../compat/peers/old-peers.ts";
+import { faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { FoundPeer } from "../../peer/pending.ts";
 import { type Presence, presenceOf } from "../../peer/presence.ts";
-import { reportedFaults, stateReportOfPeer } from "../../peer/state-report.ts";
+import { reportedFaults } from "../../peer/state-report.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
@@ -86,7 +84,7 @@ export const peerHandlers: Pick<
         { needs_other_peer: true },
       );
     if (peerOrProblem(peer, peer_id).state !== "revoked") applyDecisions(peer, revocation(call));
-    return reply({ ...peerOrProblem(peer, peer_id), ...oldDeletedPeerFields(peer_id) });
+    return reply(peerOrProblem(peer, peer_id));
   },
   removeSelf: ({ peer }) => {
     throwIfRejected(peer().feed({ type: "leave" }));
@@ -125,16 +123,14 @@ async function addPeer(call: Call<"addPeer">) {
     peer.node.peers.list().flatMap((view) => (view.link === undefined ? [] : view.peerId)),
   );
   const expectKey = expect_key === undefined ? undefined : bytesFromBase64url(expect_key);
-  const attached = call.attachedDecision("admission");
+  const attached = call.attachedDecisions("admission")[0];
   const first = await peer.join(address, expectKey, attached);
   const found = first.type === "failed" ? first.found : undefined;
   const outcome = found === undefined ? first : await peer.join(address, expectKey, admission(call, address, found));
   if (outcome.type === "failed") throw joinProblem(address, outcome.rejection);
   if (connectedBefore.has(outcome.peer)) throw alreadyExists(address, outcome.peer);
   await waitForRecord(call, peer, outcome.peer);
-  const isNamed = await nameAddedPeer(call, outcome.peer);
-  const added = peerOrProblem(peer, outcome.peer);
-  return reply(isNamed ? { ...added, name: call.body.name ?? added.name } : added);
+  return reply(peerOrProblem(peer, outcome.peer));
 }
 
 function admission(call: Call<"addPeer">, address: string, found: FoundPeer) {
@@ -237,9 +233,12 @@ function ownPeer(peer: LocalPeer, { isCutOff }: Presence = presenceOf(peer)): Pe
     is_local: true,
     state: ownState(peer),
     ...((isCutOff || peer.otherAgents().some(isDown)) && { is_cut_off: isCutOff }),
-    problems: ownProblems(peer),
-    faults: ownFaults(peer).filter(({ code }) => entryOf(code).severity !== "note"),
+    ...faultFields(ownFaults(peer).filter(({ code }) => entryOf(code).severity !== "note")),
   };
+}
+
+function faultFields(faults: Peer["faults"]): Pick<Peer, "faults" | "problems"> {
+  return { faults, problems: faults.map(faultText) };
 }
 
 function otherPeer(
@@ -248,7 +247,6 @@ function otherPeer(
   withoutAgent = peersWithoutAgent(peer),
   { unknown } = presenceOf(peer),
 ): Peer {
-  const { problems = [] } = stateReportOfPeer(peer, view.peerId) ?? {};
   const isFollower = peer.isFollower(view.peerId);
   return {
     ...announcedBy(peer.bodyOf(view.peerId), view.provenAddresses),
@@ -260,10 +258,7 @@ function otherPeer(
     state: stateOfPeer(view),
     ...(unknown.has(view.peerId) && { is_unknown: true }),
     ...(isDown(view) && withoutAgent.has(view.peerId) && { is_agent_down: true }),
-    problems,
-    // Go by the capability: a downgraded peer may have left a stale report, and a peer that never had a fault has no
-    // report.
-    ...(capabilitiesOf(peer.bodyOf(view.peerId)).reportsFaultCodes && { faults: reportedFaults(peer, view) ?? [] }),
+    ...faultFields(reportedFaults(peer, view) ?? []),
     ...(view.lastSeenAt === undefined ? {} : { last_seen_at: rfc3339FromMs(view.lastSeenAt) }),
     ...(view.ending === undefined ? {} : { revoked_by: view.ending.by, reason: view.ending.reason }),
     ...(view.ending?.successorName !== undefined && { successor_name: view.ending.successorName }),
@@ -279,7 +274,7 @@ function announcedBy(body: PeerBody | undefined, proven: readonly string[]) {
     description: body?.description ?? "",
     ...(address === undefined ? {} : { address }),
     addresses,
-    ...(body?.fixed_addresses !== undefined && { fixed_addresses: [...body.fixed_addresses] }),
+    fixed_addresses: [...(body?.fixed_addresses ?? [])],
     api_access: body?.api_access ?? ("full" as const),
     ...(body?.entry === undefined ? {} : { entry: { role: body.entry.role, claimed_at: body.entry.claimed_at } }),
     ...(body === undefined

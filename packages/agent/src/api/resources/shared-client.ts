@@ -12,7 +12,6 @@ import {
   rotateKey,
   scopeName,
 } from "@arctic/core";
-import { oldClusterCredentialsFields, oldSecretFields } from "../../compat/api/deprecated-fields.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
@@ -25,8 +24,7 @@ export const sharedClientHandlers: Pick<Handlers, "getClusterCredentials" | "rot
       cluster_id: peer().node.cluster.id,
       scopes: client.scopes.map(scopeName),
       created_at: rfc3339FromMs(client.createdAt),
-      secrets: secretsOf(peer(), client, context.clock.now()),
-      ...oldClusterCredentialsFields(peer()),
+      secrets: secretsOf(client, context.clock.now()),
     });
   },
   rotateClusterCredentials: rotate,
@@ -41,7 +39,7 @@ function sharedClient(peer: LocalPeer): Client {
 }
 
 /** Returns the secrets that are accepted now, ordered by expiry, latest first. */
-function secretsOf(peer: LocalPeer, client: Client, now: Millis): ClusterCredentials["secrets"] {
+function secretsOf(client: Client, now: Millis): ClusterCredentials["secrets"] {
   return client.keys
     .filter(({ opensUntil }) => now < opensUntil)
     .toSorted((a, b) => (a.opensUntil === b.opensUntil ? 0 : b.opensUntil - a.opensUntil))
@@ -49,7 +47,6 @@ function secretsOf(peer: LocalPeer, client: Client, now: Millis): ClusterCredent
       secret_id: keyId,
       is_current: opensUntil === Number.POSITIVE_INFINITY,
       ...(opensUntil === Number.POSITIVE_INFINITY ? {} : { accepted_until: rfc3339FromMs(opensUntil) }),
-      ...oldSecretFields(peer, client, keyId),
     }));
 }
 

@@ -25,7 +25,6 @@ import type { LocalPeer } from "../../peer/local-peer.ts";
 import { applyDecisions } from "../access/decision.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { notAboveProblem } from "../resources/credentials.ts";
-import { peersWithout } from "../resources/peer-state.ts";
 import { hasScope } from "../resources/report.ts";
 import { checkClock, licenseRootOf, membershipOf, recordsFor } from "./hosts.ts";
 
@@ -42,7 +41,6 @@ export const sharedTicketHandlers: Pick<Handlers, "createSharedTicket" | "redeem
     const now = call.context.clock.now();
     if (Date.parse(expires_at) <= now || Date.parse(expires_at) > LATEST_EXPIRY_MS)
       throw new Refusal("INVALID_REQUEST", `body.expires_at: not between ${rfc3339FromMs(now)} and the year 2100`);
-    requireCurrentMembers(peer);
     const credential = call.decide({ kind: "credential", id, sign: (by) => credentialFor(by, call.body) });
     const { scopes, invite } = (credential as LiveRecord).body ?? {};
     const hasTerms = isJsonObject(invite) && invite.uses === uses && invite.expires_at === expires_at;
@@ -103,17 +101,6 @@ export function withdrawSharedTicket(call: Call<"deleteTicket">, ticket: Client)
 function requireScopes(call: Call<"createSharedTicket"> | Call<"deleteTicket">, action: string): void {
   if (hasScope(call, "peers.write") && hasScope(call, "credentials.write")) return;
   throw new Refusal("FORBIDDEN", `${action} a shared ticket needs the scopes peers.write and credentials.write`);
-}
-
-function requireCurrentMembers(peer: LocalPeer): void {
-  const outdated = peersWithout(peer, "knowsChangeSets");
-  if (outdated.length === 0) return;
-  const names = outdated.map(({ name }) => name).join(", ");
-  throw new Refusal(
-    "CONFLICT",
-    `${names} would not accept the hosts of a shared ticket: upgrade Arctic there, or invite each host on its own`,
-    { outdated_peers: outdated },
-  );
 }
 
 /** Signs the ticket's credential for a caller that has sent the key's consent. Throws Refusal. */

@@ -1,8 +1,7 @@
 import type { PeerId } from "@arctic/core";
 import { type Policy, wireguardPublicKey } from "@arctic/core/access";
-import type { DataplaneClient, DeviceReport } from "@arctic/dataplane";
+import type { DataplaneClient } from "@arctic/dataplane";
 import type { Clock } from "../../base/host/clock.ts";
-import { capabilitiesOfDataplane } from "../../compat/dataplane.ts";
 import type { GatewayKeyState, KeysToAnnounce } from "./gateway-keys.ts";
 import { HeardDevices } from "./heard-devices.ts";
 
@@ -17,8 +16,6 @@ interface Gateway {
 export class DeviceSync {
   /** The public key and the port with which the data plane serves devices. `undefined` if it cannot. */
   service: { readonly public_key: string; readonly port: number } | undefined;
-  /** The data plane's answer to the last key. It shows the data plane's capabilities. */
-  report: DeviceReport | undefined;
   readonly #gateway: Gateway;
   readonly #keys: () => GatewayKeyState;
   readonly #clock: Pick<Clock, "now">;
@@ -33,15 +30,19 @@ export class DeviceSync {
     this.#clock = clock;
   }
 
-  /** Whether the data plane serves devices with the key of a failover. */
-  get isShared(): boolean {
-    return this.#offered?.isShared === true && this.#canShare && this.service !== undefined;
+  /** Whether the data plane has answered since the agent last connected to it. */
+  get hasAnswered(): boolean {
+    return this.#offered !== undefined;
   }
 
-  /** The field `device_keys` of this peer's record. `undefined` until the data plane has answered; `null` if it cannot share a key. */
-  get announced(): KeysToAnnounce | null | undefined {
+  /** Whether the data plane serves devices with the key of a failover. */
+  get isShared(): boolean {
+    return this.#offered?.isShared === true && this.service !== undefined;
+  }
+
+  /** The field `device_keys` of this peer's record. `undefined` until the data plane has answered. */
+  get announced(): KeysToAnnounce | undefined {
     if (this.#offered === undefined) return undefined;
-    if (!this.#canShare) return null;
     // After a restore, the peer's own record may arrive before the failover does, and may hold the key's last copy.
     const { sealed: _, ...publicKeys } = this.#offered.announced;
     return this.#hasHadSharedKey ? this.#offered.announced : publicKeys;
@@ -60,7 +61,6 @@ export class DeviceSync {
   reset(): void {
     this.#offered = undefined;
     this.service = undefined;
-    this.report = undefined;
   }
 
   /**
@@ -78,7 +78,6 @@ export class DeviceSync {
     if (report === undefined) return false;
     this.#offered = keys;
     this.#hasHadSharedKey ||= keys.isShared;
-    this.report = report;
     this.service =
       report.missing === undefined
         ? { public_key: wireguardPublicKey(keys.privateKey), port: keys.imported?.port ?? report.port }
@@ -96,9 +95,5 @@ export class DeviceSync {
     const { identity, policy } = this.#gateway;
     const own = policy.allDevices.filter((device) => policy.sessions.gatewayOf(device) === identity.peerId);
     return new Set(own.map(({ public_key }) => public_key));
-  }
-
-  get #canShare(): boolean {
-    return capabilitiesOfDataplane({ devices: this.report }).canShareKey;
   }
 }

@@ -15,22 +15,14 @@ import type {
   ServiceObservation,
   UplinkObservation,
 } from "@arctic/dataplane";
+import { PLAN_LEVEL } from "@arctic/dataplane/internal/plan";
 import type { Clock } from "../../base/host/clock.ts";
 import { type Log, messageOf } from "../../base/host/log.ts";
-import {
-  capabilitiesOfDataplane,
-  type DataplaneCapabilities,
-  faultsOfUnsupported,
-  isUnknownCall,
-  maskedLossOf,
-  packetCountsOf,
-  supportedPlan,
-} from "../../compat/dataplane.ts";
 import type { DeviceSync } from "../failover/device-sync.ts";
 import { type DataplaneLink, identityOf } from "./dataplane-link.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { type PeerTraffic, PeerTrafficMeter } from "./peer-traffic.ts";
-import { type PacketCounts, type PathLoss, pathLossOf, RecentLoss } from "./recent-loss.ts";
+import { type PacketCounts, type PathLoss, RecentLoss } from "./recent-loss.ts";
 
 type PeerObservation = Observation["peers"][number];
 
@@ -41,7 +33,7 @@ export interface DataplaneSyncOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** Called with the data plane's public keys after each connect, and when they change. */
-  readonly onIdentity: (identity: DataplaneIdentity, capabilities: DataplaneCapabilities) => void;
+  readonly onIdentity: (identity: DataplaneIdentity) => void;
   readonly devices?: DeviceSync;
   /** Called when the state of services may have changed. */
   readonly onObserved: () => void;
@@ -64,6 +56,8 @@ const DEBOUNCE_MS_PER_SERVICE = 0.1;
 /** An unchanged plan is applied again after this many polls, because Pegasus may have failed to apply it. */
 const REAPPLY_EVERY_POLLS = 60;
 
+const OLDER_DATAPLANE = "its data plane is older than its agent: systemctl restart arctic-dataplane";
+
 /** How traffic reaches a peer. Empty if no link joins this host and the peer. */
 interface TrafficPath {
   readonly path?: "direct" | "relayed";
@@ -82,8 +76,8 @@ interface TrafficPath {
 export class DataplaneSync {
   readonly #options: DataplaneSyncOptions;
   #link: DataplaneLink | undefined;
-  /** The data plane's last report on this site. `unsupported` if it does not know the call. */
-  #gateway: GatewayReport | "unsupported" | undefined;
+  /** The data plane's last report on this site. */
+  #gateway: GatewayReport | undefined;
   #status: DataplaneStatus = { type: "absent", fault: fault("dataplane_down", { cause: "starting" }) };
   #observationById = new Map<string, ServiceObservation>();
   #linkByPeer = new Map<string, PeerObservation>();
@@ -144,7 +138,7 @@ export class DataplaneSync {
     return this.#faults.all;
   }
 
-  get gateway(): GatewayReport | "unsupported" | undefined {
+  get gateway(): GatewayReport | undefined {
     return this.#gateway;
   }
 
@@ -170,13 +164,11 @@ export class DataplaneSync {
 
   /** The cumulative counts of the packets to a peer that were delivered and lost. */
   packetsTo(peerId: string): PacketCounts | undefined {
-    return packetCountsOf(this.repairTo(peerId), this.linkTo(peerId));
+    return this.repairTo(peerId)?.packets;
   }
 
   /** The recent loss on the path to a peer. `undefined` if too little was sent to measure it. */
   lossTo(peerId: string): PathLoss | undefined {
-    const masked = maskedLossOf(this.repairTo(peerId));
-    if (masked !== undefined) return pathLossOf(masked);
     return this.#lossByPeer.get(peerId)?.at(this.#options.clock.elapsedMs());
   }
 
@@ -233,8 +225,7 @@ export class DataplaneSync {
     this.#idleUntilMs = clock.elapsedMs() + IDLE_POLL_EVERY_MS;
     try {
       if (await this.#offerDeviceKey(link)) this.#announce();
-      const wanted = this.#options.plan();
-      const plan = supportedPlan(wanted, this.#capabilities);
+      const plan = this.#options.plan();
       const text = JSON.stringify(plan);
       if (text === this.#appliedText && clock.elapsedMs() < this.#pollAtMs) {
         this.#options.onObserved();
@@ -244,11 +235,11 @@ export class DataplaneSync {
       this.#updateObservation(await this.#applyOrObserve(link, plan, text).finally(() => this.#askGateway(link)));
       this.#updateIdentity(link, await link.identity());
       await this.#askRepairs(link);
-      this.activity = await link.activity?.().catch(() => undefined);
-      const faults = this.#capabilities.reportsSite ? await link.faults().catch(() => []) : [];
-      this.#faults.update([...faults, ...faultsOfUnsupported(wanted, this.#capabilities)], clock.elapsedMs());
+      this.activity = await link.activity().catch(() => undefined);
+      this.#faults.update(await link.faults().catch(() => []), clock.elapsedMs());
     } catch (error) {
-      this.#refused(link, messageOf(error));
+      const isOlder = this.#gateway !== undefined && (this.#gateway.plan_level ?? 0) < PLAN_LEVEL;
+      this.#refused(link, isOlder ? OLDER_DATAPLANE : messageOf(error));
     }
     this.#pollAtMs = clock.elapsedMs() + this.#pollEveryMs - DEBOUNCE_MS;
     this.#scheduleWithin(this.#pollEveryMs);
@@ -257,12 +248,8 @@ export class DataplaneSync {
   async #isStillIdle(link: DataplaneLink): Promise<boolean> {
     const revision = this.activity?.idle_revision;
     if (revision === undefined || this.#options.clock.elapsedMs() >= this.#idleUntilMs) return false;
-    this.activity = await link.activity?.().catch(() => undefined);
+    this.activity = await link.activity().catch(() => undefined);
     return this.activity?.idle_revision === revision;
-  }
-
-  get #capabilities(): DataplaneCapabilities {
-    return capabilitiesOfDataplane({ gateway: this.#gateway, devices: this.#options.devices?.report });
   }
 
   get #pollEveryMs(): number {
@@ -289,23 +276,20 @@ export class DataplaneSync {
 
   /** Returns true if the keys in this peer's record may have changed. */
   async #offerDeviceKey(link: DataplaneLink): Promise<boolean> {
-    return this.#capabilities.reportsSite && (await this.#options.devices?.offerKey(link)) === true;
+    return (await this.#options.devices?.offerKey(link)) === true;
   }
 
   #announce(): void {
-    if (this.#status.type === "connected") this.#options.onIdentity(this.#status.identity, this.#capabilities);
+    if (this.#status.type === "connected") this.#options.onIdentity(this.#status.identity);
   }
 
   /** Fetches the gateway report. A failure keeps the last report, and must not prevent the plan from being applied. */
   async #askGateway(link: DataplaneLink): Promise<void> {
-    if (!this.#capabilities.reportsSite) return;
-    this.#gateway = await link.gateway({ twins: this.#options.twins() }).catch((error: unknown) => {
-      return this.#gateway ?? (isUnknownCall(error) ? "unsupported" : undefined);
-    });
+    this.#gateway = await link.gateway({ twins: this.#options.twins() }).catch(() => this.#gateway);
   }
 
   async #askRepairs(link: DataplaneLink): Promise<void> {
-    const repairs = this.#capabilities.reportsSite ? await link.repairs().catch(() => []) : [];
+    const repairs = await link.repairs().catch(() => []);
     if (this.#link !== link) return;
     this.#repairByPeer = new Map(repairs.map((repair) => [repair.peer_id, repair]));
     const known = this.#lossByPeer;

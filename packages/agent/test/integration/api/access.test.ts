@@ -1,4 +1,5 @@
 import { request as httpRequest } from "node:http";
+import { type Bootstrapped, type Client, SCOPES, type Scope, scopeName } from "@arctic/client";
 import type { Operation } from "@arctic/client/schema";
 import { OPERATIONS, type OperationName } from "@arctic/client/schema";
 import { createId } from "@arctic/core";
@@ -7,7 +8,6 @@ import { type Authority, createAuthority } from "@arctic/testkit/agents/authorit
 import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
 import { createTokenForge, stolenPeerKey, tokenDefects } from "@arctic/testkit/agents/tokens.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Bootstrapped, type Client, SCOPES, type Scope, scopeName } from "../../../src/api/client/index.ts";
 
 const rows = Object.entries(OPERATIONS) as [OperationName, Operation][];
 /**

@@ -1,11 +1,11 @@
 import { generateKeyPairSync } from "node:crypto";
 import { type IncomingHttpHeaders, request } from "node:http";
 import { connect } from "node:net";
+import { type Bootstrapped, type Client, createClient, fetchTlsFingerprint } from "@arctic/client";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { SignJWT } from "jose";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Bootstrapped, type Client, createClient, fetchTlsFingerprint } from "../../../src/api/client/index.ts";
 
 describe("the API under hostile requests", () => {
   let authority: Authority;

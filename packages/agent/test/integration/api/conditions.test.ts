@@ -1,6 +1,6 @@
+import type { Bootstrapped, Client } from "@arctic/client";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { Bootstrapped, Client } from "../../../src/api/client/index.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 

@@ -1,6 +1,6 @@
+import { type Bootstrapped, type Client, createSecret } from "@arctic/client";
 import { bootstrapped, clientOf } from "@arctic/testkit/agents/agents.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Bootstrapped, type Client, createSecret } from "../../../src/api/client/index.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 import { type RawRequest, sendRaw } from "../../helpers/network/raw-request.ts";
 

@@ -1,10 +1,10 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
+import type { Client, ClusterEvent } from "@arctic/client";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { Client, ClusterEvent } from "../../../src/api/client/index.ts";
 import { type Clock, systemClock } from "../../../src/base/host/clock.ts";
 
 /** The system clock, except that 15 s intervals fire every 200 ms. */

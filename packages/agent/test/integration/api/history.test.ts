@@ -1,11 +1,11 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Change } from "@arctic/client";
 import { gapAt } from "@arctic/controlplane";
 import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
-import type { Change } from "../../../src/api/client/index.ts";
 import { HistoryStore } from "../../../src/storage/history/history-store.ts";
 
 it("has each change of a service at once, and a comparison of everything finds no more", async () => {

@@ -1,7 +1,7 @@
+import type { Bootstrapped, Client } from "@arctic/client";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { Bootstrapped, Client } from "../../../src/api/client/index.ts";
 import { parseMetrics } from "../../helpers/prometheus.ts";
 
 describe("health and metrics of an agent", () => {

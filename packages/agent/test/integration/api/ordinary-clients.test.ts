@@ -1,8 +1,8 @@
 import { request } from "node:http";
+import type { Bootstrapped } from "@arctic/client";
 import { bootstrapped, clientOf, startTestAgent } from "@arctic/testkit/agents/agents.ts";
 import * as oauth from "oauth4webapi";
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import type { Bootstrapped } from "../../../src/api/client/index.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 

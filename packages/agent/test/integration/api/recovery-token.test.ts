@@ -1,10 +1,10 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Bootstrapped } from "@arctic/client";
 import { createClient, revoke } from "@arctic/core";
 import { bootstrapped } from "@arctic/testkit/agents/agents.ts";
 import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
 import { beforeAll, expect, it } from "vitest";
-import type { Bootstrapped } from "../../../src/api/client/index.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 

@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { type Client, ConnectionError, createClient } from "@arctic/client";
 import { createId } from "@arctic/core";
 import { loopbackEnvironment, startAgentProcess } from "@arctic/testkit/agents/agent-process.ts";
 import { bootstrapped, clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
@@ -8,7 +9,6 @@ import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Client, ConnectionError, createClient } from "../../../src/api/client/index.ts";
 
 let keys = 0;
 const newKey = () => {

@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
+import type { Bootstrapped, Client } from "@arctic/client";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { WebSocket } from "ws";
-import type { Bootstrapped, Client } from "../../../src/api/client/index.ts";
 
 describe("secrets", () => {
   let authority: Authority;

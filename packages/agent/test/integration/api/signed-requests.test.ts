@@ -1,3 +1,4 @@
+import { createClient } from "@arctic/client";
 import { requestDigest, signToken, type TokenTerms } from "@arctic/client/signing";
 import { admitPeer, base64urlFromBytes, type OperatorKey, type PeerId } from "@arctic/core";
 import { bootstrapped, clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
@@ -7,7 +8,6 @@ import { crypto, newIdentity } from "@arctic/testkit/agents/records.ts";
 import { createTokenForge, operatorOf, stolenPeerKey } from "@arctic/testkit/agents/tokens.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from "vitest";
 import { systemClock } from "../../../../client/src/base/clock.ts";
-import { createClient } from "../../../src/api/client/index.ts";
 import { type BareMember, stealMember } from "../../helpers/bare-member.ts";
 import { type RawRequest, sendRaw } from "../../helpers/network/raw-request.ts";
 

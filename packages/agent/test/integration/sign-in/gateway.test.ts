@@ -4,6 +4,7 @@ import { get } from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
+import type { DelegationInput, Person } from "@arctic/client";
 import type { PageFile } from "@arctic/client/internal";
 import { createDeviceKeys } from "@arctic/client/internal";
 import type { SignedRecord } from "@arctic/core";
@@ -23,7 +24,6 @@ import {
   startIdentityProvider,
 } from "@arctic/testkit/sign-in/identity-provider.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import type { DelegationInput, Person } from "../../../src/api/client/index.ts";
 import { signInPath } from "../../../src/storage/state/agent-files.ts";
 
 const PAGE_URL = "https://vpn.example.com/staff";

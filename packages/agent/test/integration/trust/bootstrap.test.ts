@@ -1,11 +1,11 @@
 import { chmodSync, existsSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { createClient } from "@arctic/client";
 import { createId, rfc3339FromMs } from "@arctic/core";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, testConfig } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterEach, describe, expect, it } from "vitest";
-import { createClient } from "../../../src/api/client/index.ts";
 import { createAgent } from "../../../src/index.ts";
 
 describe("the bootstrap of a host", () => {

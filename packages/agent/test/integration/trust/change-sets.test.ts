@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Client, PolicyChange } from "@arctic/client";
 import { loopbackEnvironment, startAgentProcess } from "@arctic/testkit/agents/agent-process.ts";
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { Client, PolicyChange } from "../../../src/api/client/index.ts";
 
 let cluster: TestCluster;
 let client: Client;

@@ -1,3 +1,4 @@
+import type { Client } from "@arctic/client";
 import { deviceStatements } from "@arctic/client/signing";
 import { problemsOf } from "@arctic/controlplane";
 import { signPolicy, wireguardPublicKey } from "@arctic/core/access";
@@ -7,7 +8,6 @@ import { crypto } from "@arctic/testkit/agents/records.ts";
 import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import type { Client } from "../../../src/api/client/index.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 
 let cluster: GatewayCluster;

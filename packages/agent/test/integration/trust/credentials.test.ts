@@ -1,9 +1,9 @@
+import { type Client, createClient, scopeName } from "@arctic/client";
 import type { ClientId } from "@arctic/core";
 import { clientOf, type TestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { newOperator } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Client, createClient, scopeName } from "../../../src/api/client/index.ts";
 import { type Clock, systemClock } from "../../../src/base/host/clock.ts";
 
 /**

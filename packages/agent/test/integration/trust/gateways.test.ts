@@ -1,8 +1,8 @@
+import { type Client, createClient } from "@arctic/client";
 import { type GatewayReport, networkPlanSchema } from "@arctic/dataplane";
 import { type GatewayCluster, startGatewayCluster } from "@arctic/testkit/agents/gateway-cluster.ts";
 import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Client, createClient } from "../../../src/api/client/index.ts";
 
 const HQ = 0;
 const TWIN = 1;

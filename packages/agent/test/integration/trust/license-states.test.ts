@@ -1,12 +1,12 @@
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import type { Bootstrapped } from "@arctic/client";
 import type { Operation } from "@arctic/client/schema";
 import { OPERATIONS, type OperationName } from "@arctic/client/schema";
 import { createId, type LicenseState, rfc3339FromMs } from "@arctic/core";
 import { bootstrapped, clientOf } from "@arctic/testkit/agents/agents.ts";
 import { crypto, newOperator } from "@arctic/testkit/agents/records.ts";
 import { beforeAll, describe, expect, it } from "vitest";
-import type { Bootstrapped } from "../../../src/api/client/index.ts";
 import { loneAgent } from "../../helpers/lone-agent.ts";
 
 const DAY_MS = 86_400_000;

@@ -1,18 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { type Bootstrapped, type Client, type ClientAuth, createClient, type Service } from "@arctic/client";
 import { clientOf, startTestAgent, until } from "@arctic/testkit/agents/agents.ts";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { startGatewayCluster } from "@arctic/testkit/agents/gateway-cluster.ts";
 import type { TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import {
-  type Bootstrapped,
-  type Client,
-  type ClientAuth,
-  createClient,
-  type Service,
-} from "../../../src/api/client/index.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 
 let cluster: TestCluster;
@@ -141,18 +135,15 @@ describe("a service", () => {
   });
 });
 
-it.each([
-  ["the client of 0.2, which cannot approve", {}, false],
-  ["curl", { "user-agent": "curl/8.5.0" }, true],
-])("whether a new cluster requires approvals depends on its founder: %s", async (_, headers, isRequired) => {
+it("a new cluster requires approvals, even if the request has no User-Agent", async () => {
   const authority = createAuthority();
   const agent = await startTestAgent(authority.rootsPath);
   try {
     const body = JSON.stringify({ license: authority.issue(), name: "first" });
-    const made = await sendRaw(agent, { method: "POST", path: "/v1/bootstrap", body, headers });
+    const made = await sendRaw(agent, { method: "POST", path: "/v1/bootstrap", body });
     const client = clientOf(agent, made.body as Bootstrapped);
     opened.push(client);
-    expect((await client.getAccess()).requires_approval).toBe(isRequired);
+    expect((await client.getAccess()).requires_approval).toBe(true);
   } finally {
     await agent.remove();
     authority.remove();

@@ -1,3 +1,4 @@
+import type { Bootstrapped, Client, Service } from "@arctic/client";
 import { requestDigest, signToken } from "@arctic/client/signing";
 import { createClient, createId, revoke, rfc3339FromMs, rotateKey, type SignedRecord } from "@arctic/core";
 import { clientOf, until } from "@arctic/testkit/agents/agents.ts";
@@ -5,7 +6,6 @@ import { startLoopbackCluster, type TestCluster, type TestMember } from "@arctic
 import { crypto, foundedFor, newIdentity, newOperator, recordOf } from "@arctic/testkit/agents/records.ts";
 import { createTokenForge, operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { Bootstrapped, Client, Service } from "../../../src/api/client/index.ts";
 import { push, startBareMember, stealMember, type Thief } from "../../helpers/bare-member.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 

@@ -1,10 +1,10 @@
+import { createClient } from "@arctic/client";
 import { reasonForReplacing, successorOf } from "@arctic/controlplane";
 import { type Decider, replacePeer, revoke } from "@arctic/core";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { operatorOf } from "@arctic/testkit/agents/tokens.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { createClient } from "../../../src/api/client/index.ts";
 import { sendRaw } from "../../helpers/network/raw-request.ts";
 
 let cluster: TestCluster;

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
+import { type Client, createClient } from "@arctic/client";
 import { base64urlFromBytes, createIdentity, rfc3339FromMs } from "@arctic/core";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent } from "@arctic/testkit/agents/agents.ts";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Client, createClient } from "../../../src/api/client/index.ts";
 import { systemClock } from "../../../src/base/host/clock.ts";
 
 /**

@@ -1,6 +1,6 @@
+import { createClient } from "@arctic/client";
 import { OPERATIONS } from "@arctic/client/schema";
 import { describe, expect, it } from "vitest";
-import { createClient } from "../../../src/api/client/index.ts";
 
 describe("the typed client", () => {
   const client = createClient({ endpoints: ["http://127.0.0.1:1"] });

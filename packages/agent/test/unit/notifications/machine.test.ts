@@ -214,7 +214,7 @@ describe("delivery", () => {
   });
 
   it.each([2, 3])("says that this site was cut off as soon as it is back, in a cluster of %i", (size) => {
-    const alone = cluster({ beta: DOWN, charlie: DOWN });
+    const alone = cluster({ alpha: { is_cut_off: size > 2 }, beta: DOWN, charlie: DOWN });
     const site = new VirtualSite();
     site.failure = UNANSWERED;
     site.see({ ...alone, peers: alone.peers.slice(0, size) }, 700).restart();

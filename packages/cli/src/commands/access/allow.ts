@@ -1,4 +1,3 @@
-import { putRule } from "../../access/changes.ts";
 import { freeName, nameFlag, nameFrom, ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
@@ -50,7 +49,7 @@ export default class AccessAllow extends PolicyCommand {
       same !== undefined &&
       input.opens_gateways === undefined &&
       (flags.description === undefined || same.description === input.description);
-    const rule = isDone ? same : await putRule(same ? client.ifMatch(same.etag) : client.ifNew(), name, input);
+    const rule = isDone ? same : await (same ? client.ifMatch(same.etag) : client.ifNew()).putRule(name, input);
     await warnOfOutdated(client);
     warnOfProblems([rule]);
     this.print(flags, rule, () => `The rule ${name} allows ${ruleText(rule)}.`);

@@ -1,7 +1,7 @@
 import { inputOfRule } from "@arctic/client";
 import { withExplicitRemovals } from "@arctic/client/internal";
 import * as Args from "@oclif/core/args";
-import { pickNamed, putRule } from "../../access/changes.ts";
+import { pickNamed } from "../../access/changes.ts";
 import { ruleFieldsFrom, ruleFlags } from "../../access/flags.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
@@ -35,7 +35,7 @@ export default class AccessUpdate extends PolicyCommand {
     });
     if (!(await this.mayChange(client, [{ type: "rule", name, value: input }], flags))) return;
     await this.watchDeviceFiles(client);
-    const rule = await putRule(client.ifMatch(etag), name, input);
+    const rule = await client.ifMatch(etag).putRule(name, input);
     await warnOfOutdated(client);
     warnOfProblems([rule]);
     this.print(flags, rule, () => `The rule ${name} allows ${ruleText(rule)}.`);

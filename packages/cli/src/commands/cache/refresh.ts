@@ -1,4 +1,4 @@
-import { unlessUnavailable } from "../../access/observe.ts";
+import { unlessForbidden } from "../../access/observe.ts";
 import { environmentOf } from "../../host/environment.ts";
 import { configFailure, EXIT, Failure, messageOf } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -22,7 +22,7 @@ export default class CacheRefresh extends ClusterCommand {
       );
     }
     const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
-    const lists = await unlessUnavailable(Promise.all([client.allServers(), client.allDomains()]));
+    const lists = await unlessForbidden(Promise.all([client.allServers(), client.allDomains()]));
     savePeers(session, peers);
     const names = {
       cluster_id: cluster.cluster_id,

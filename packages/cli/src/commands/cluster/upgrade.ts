@@ -1,12 +1,12 @@
 import { ApiError, type Client, ConnectionError, upgradedClientId } from "@arctic/client";
 import { type ClusterId, founderOf } from "@arctic/core";
-import { type Survey, surveyCluster } from "../../compat/upgrade-survey.ts";
 import { currentCluster, type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../../config/config-file.ts";
 import { configFailure, EXIT, messageOf } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { openClient, pinned } from "../../session/clients.ts";
 import { timeoutMsOf } from "../../session/session.ts";
+import { type Survey, surveyCluster } from "../../stored/upgrade-survey.ts";
 import { table } from "../../view/table.ts";
 
 interface Outcome {

@@ -1,7 +1,7 @@
 import { dirname, isAbsolute, join } from "node:path";
 import type { License } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
-import { unlessUnavailable } from "../../access/observe.ts";
+import { unlessForbidden } from "../../access/observe.ts";
 import { effectLines } from "../../access/preview.ts";
 import { warnOfOutdated, warnOfProblems } from "../../access/view.ts";
 import { checkedPlan, groupsAt } from "../../compose/access-changes.ts";
@@ -106,15 +106,14 @@ export default class ComposeApply extends ClusterCommand {
     if (plan.undoes?.length && process.stdin.isTTY)
       await confirm(`Undo ${countText(plan.undoes.length, "manual change")}?`, flags);
     const locksPeopleOut = plan.access.locked_out.some(({ person }) => person !== undefined);
-    if ((locksPeopleOut || plan.access.refusing_gateways.length > 0) && process.stdin.isTTY)
-      await confirm("Continue?", flags);
+    if (locksPeopleOut && process.stdin.isTTY) await confirm("Continue?", flags);
     this.saidEffects = effectLines(plan.access);
     if (isBootstrapping) access.store.requireWritable();
     if (prepared.hub !== undefined && !isEqual(plan)) await this.watchDeviceFiles(prepared.hub.client);
     const applied = await applyPlan(prepared, { access, license, ...options });
     if (prepared.hub !== undefined && plan.steps.some(isAccessStep)) {
       await warnOfOutdated(prepared.hub.client);
-      warnOfProblems((await unlessUnavailable(prepared.hub.client.allRules())) ?? []);
+      warnOfProblems((await unlessForbidden(prepared.hub.client.allRules())) ?? []);
     }
     if (prepared.hub !== undefined && plan.steps.some(({ type }) => type === "put_server" || type === "put_domain"))
       await reportResolvers(prepared.hub.client, prepared.observed.access ?? {});

@@ -1,9 +1,7 @@
 import * as Flags from "@oclif/core/flags";
-import { unlessUnavailable } from "../../access/observe.ts";
-import { hiddenNamesWarnings } from "../../compat/old-agents.ts";
+import { unlessForbidden } from "../../access/observe.ts";
 import { composeFrom } from "../../compose/export.ts";
 import { composeText } from "../../compose/format.ts";
-import { warn } from "../../devices/warnings.ts";
 import { readWholeCluster } from "../../history/configuration.ts";
 import { writeNew } from "../../host/files.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
@@ -32,11 +30,7 @@ export default class ComposeExport extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(ComposeExport);
     const { client } = await this.connect(flags);
-    const [cluster, clients] = await Promise.all([
-      readWholeCluster(client),
-      unlessUnavailable(client.allCredentials()),
-    ]);
-    warn(hiddenNamesWarnings(cluster.peers));
+    const [cluster, clients] = await Promise.all([readWholeCluster(client), unlessForbidden(client.allCredentials())]);
     const leaveOut = (what: string) => say(oneLine(`Not in the file: ${what}.`));
     const value = composeFrom(cluster.peers, cluster.services, flags["license-file"], cluster.policy, leaveOut);
     for (const { name, approval } of cluster.access?.requires_approval ? cluster.services : [])

@@ -4,8 +4,6 @@ import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { OLD_NAMES } from "../../compat/deprecated.ts";
-import { revokeAtOldAgent } from "../../compat/old-recovery.ts";
 import {
   type DeviceState,
   deleteDevices,
@@ -34,7 +32,6 @@ export default class CredentialsDelete extends PolicyCommand {
     "run the command again with an earlier time. Before any access returns, the CLI lists it and asks. " +
     "A credential can be revoked by the credential that created " +
     "it, and by that credential's creators. Only the license's operator can revoke the shared credential.";
-  static override hiddenAliases = OLD_NAMES.credentialsDelete;
   static override examples = [
     "arctic credentials delete bob --with-devices --yes",
     "arctic credentials delete cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",
@@ -180,9 +177,7 @@ function revokeOne(client: Client, id: ClientId, flags: RevocationFlags): Promis
   const decisions_until = flags["decisions-until"];
   if (decisions_until === undefined) return client.deleteCredential(id);
   const removals = flags["undo-removals"] ? "undo" : "keep";
-  return withAgreement(flags, (agreed) => client.deleteCredential(id, { decisions_until, removals, ...agreed })).catch(
-    (error: unknown) => revokeAtOldAgent(error, flags, () => client.deleteCredential(id, { decisions_until })),
-  );
+  return withAgreement(flags, (agreed) => client.deleteCredential(id, { decisions_until, removals, ...agreed }));
 }
 
 interface Revocation {

@@ -1,7 +1,6 @@
 import { DEFAULT_DEVICE_MTU } from "@arctic/core/access";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { explainNoDeviceDefaults } from "../../compat/old-agents.ts";
 import { settingsFlags, settingsFrom } from "../../devices/flags.ts";
 import { fields } from "../../view/table.ts";
 
@@ -20,7 +19,7 @@ export default class DevicesDefaults extends PolicyCommand {
     const { flags } = await this.parse(DevicesDefaults);
     const changes = settingsFrom(flags);
     const { client } = await this.connect(flags);
-    let defaults = await client.getDeviceDefaults().catch(explainNoDeviceDefaults);
+    let defaults = await client.getDeviceDefaults();
     if (Object.keys(changes).length > 0) {
       const { etag, ...kept } = defaults;
       if (!(await this.mayChange(client, [{ type: "device_defaults", value: { ...kept, ...changes } }], flags))) return;

@@ -4,7 +4,6 @@ import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { sendAlone } from "../../compat/single-changes.ts";
 import {
   failoversTable,
   gatewayRemoval,
@@ -88,7 +87,7 @@ async function remove(
   const change = gatewayRemoval(failover, id);
   const question = losesFiles ? oneLine(`Take ${text} out of the failover ${failover.name}?`) : undefined;
   if (!(await mayChange(change, question))) return false;
-  await sendAlone(client, [change]);
+  await client.applyChanges([change]);
   const others = failover.peer_ids.filter((one) => one !== id);
   if (id !== failover.key_owner_id) warn([keptKeyWarning(text)]);
   else if (others.length > 0)

@@ -1,6 +1,5 @@
 import type { Client, DeviceInput, Peer, PolicyChange } from "@arctic/client";
 import { ConnectionError } from "@arctic/client";
-import { isUnknownRoute } from "@arctic/client/portable";
 import { MAX_IMPORTED } from "@arctic/client/schema";
 import { shortNames } from "@arctic/controlplane";
 import { lansBehind, readName, wireguardPublicKey } from "@arctic/core/access";
@@ -82,10 +81,6 @@ export default class DevicesImport extends PolicyCommand {
         oneLine(`${gateway.name} has its own key and port for devices again.`),
       );
     } catch (error) {
-      if (isUnknownRoute(error))
-        throw new Failure(EXIT.general, "PEER_OUTDATED", `${gateway.name} is too old to import a server.`, {
-          next: "Upgrade Arctic there.",
-        });
       if (gateway.is_local || !(error instanceof ConnectionError)) throw error;
       throw withNextStep(error, `No other peer may see the server's keys, so run this command on ${gateway.name}.`);
     }

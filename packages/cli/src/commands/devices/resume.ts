@@ -6,8 +6,6 @@ import * as Flags from "@oclif/core/flags";
 import { pickNamed } from "../../access/changes.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { storesSuspensions } from "../../compat/old-device-edits.ts";
-import { sendAlone } from "../../compat/single-changes.ts";
 import { pickEditable } from "../../devices/edits.ts";
 import { deviceFieldsFrom } from "../../devices/flags.ts";
 import { expiryBeforeSuspension } from "../../devices/old-expiry.ts";
@@ -30,10 +28,7 @@ export default class DevicesResume extends PolicyCommand {
     const { args, flags } = await this.parse(DevicesResume);
     const given = deviceFieldsFrom({ expires: flags.expires }, []);
     const { client } = await this.connect(flags);
-    const [devices, isStored] = await Promise.all([
-      client.allDevicesWithEnrolled(),
-      client.getAccess().then(storesSuspensions),
-    ]);
+    const devices = await client.allDevicesWithEnrolled();
     const before =
       flags.expires === undefined ? pickNamed("device", devices, args.device) : pickEditable(devices, args.device);
     const { name } = before;
@@ -47,10 +42,10 @@ export default class DevicesResume extends PolicyCommand {
     const expires_at = flags.expires === undefined ? await earlier() : given.expires_at;
     const changes: PolicyChange[] = [
       ...(expires_at === kept ? [] : [expiryChange(before, expires_at)]),
-      ...(isStored ? [{ type: "suspension" as const, name, value: null }] : []),
+      { type: "suspension", name, value: null },
     ];
     if (!(await this.mayChange(client, changes, flags))) return;
-    await (isStored ? client.applyChanges(changes) : sendAlone(client, changes));
+    await client.applyChanges(changes);
     const { is_expired } = await client.getDevice(name);
     this.print(flags, { resumed: name, expires_at, is_expired }, () => {
       if (expires_at === undefined) return `The device ${name} can connect again.`;

@@ -1,13 +1,8 @@
 import type { PolicyChange } from "@arctic/client";
-import { expiryChange } from "@arctic/controlplane";
-import { SUSPENDED_EXPIRY } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { storesSuspensions } from "../../compat/old-device-edits.ts";
-import { sendAlone } from "../../compat/single-changes.ts";
-import { pickEditable } from "../../devices/edits.ts";
 import { gatewayWarnings, warn } from "../../devices/warnings.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 
@@ -25,17 +20,11 @@ export default class DevicesSuspend extends PolicyCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(DevicesSuspend);
     const { client } = await this.connect(flags);
-    const [devices, isStored] = await Promise.all([
-      client.allDevicesWithEnrolled(),
-      client.getAccess().then(storesSuspensions),
-    ]);
-    const device = isStored ? pickNamed("device", devices, args.device) : pickEditable(devices, args.device);
+    const device = pickNamed("device", await client.allDevicesWithEnrolled(), args.device);
     const { name } = device;
-    const changes: PolicyChange[] = [
-      isStored ? { type: "suspension", name, value: {} } : expiryChange(device, SUSPENDED_EXPIRY),
-    ];
+    const changes: PolicyChange[] = [{ type: "suspension", name, value: {} }];
     if (!(await this.mayChange(client, changes, { ...flags, yes: true }))) return;
-    await awaitRemoval(isStored ? client.applyChanges(changes) : sendAlone(client, changes));
+    await awaitRemoval(client.applyChanges(changes));
     warn(await gatewayWarnings(client, [device]));
     this.print(
       flags,

@@ -7,7 +7,6 @@ import * as Flags from "@oclif/core/flags";
 import { nameFlag } from "../../access/flags.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { checksFileOf } from "../../compat/old-agents.ts";
 import { pickEditable, renamingOf } from "../../devices/edits.ts";
 import { shareKeyIfSeveral, sharingChanges } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
@@ -90,8 +89,5 @@ export default class DevicesUpdate extends PolicyCommand {
     if (isSuspended(device)) say(`The device ${name} stays suspended. To end that: arctic devices resume ${name}`);
     warnIfReinstated(name, device.reinstated);
     if (device.public_key !== public_key) warn(await gatewayWarnings(client, [before]));
-    const isUnjudged = !checksFileOf(device);
-    if (isUnjudged && keys === undefined && ["peer_id", "address", "dns", "endpoint"].some((field) => field in fields))
-      say("The file has changed: copy its lines to the device, or generate a complete new file with --new-key.");
   }
 }

@@ -2,7 +2,6 @@ import { isDeepStrictEqual } from "node:util";
 import { isId, type License } from "@arctic/core";
 import { lostByRenewal } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
-import { checkAtOldAgent } from "../../compat/old-recovery.ts";
 import { requireWritable } from "../../config/config-file.ts";
 import { keepLockedOut, readDeviceState } from "../../devices/offboarding.ts";
 import { warn } from "../../devices/warnings.ts";
@@ -34,7 +33,6 @@ export default class LicenseUpdate extends ClusterCommand {
     const present = await session.client.getLicense();
     requireAllRevocations(present.license, document);
     const newEnds = newClientEnds(present.license, document);
-    await checkAtOldAgent(present, document, newEnds, flags);
     // Devices that return are deleted again, except after `--undo-removals`, which writes two equal instants.
     const keepsRemovals = newEnds.some(
       (end) => end.removals_until === undefined || end.removals_until !== end.decisions_until,
@@ -63,7 +61,7 @@ function newClientEnds({ ends: present = [] }: License, { ends = [] }: License):
 
 /**
  * Throws a usage failure if the new license lacks a revocation or the operator of the current license. Such a license
- * was renewed from an older one. The agent refuses it too, unless the agent is old.
+ * was renewed from an older one.
  */
 function requireAllRevocations(license: License, next: License): void {
   const lost = lostByRenewal(license, next);

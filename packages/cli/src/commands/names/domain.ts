@@ -2,7 +2,6 @@ import { DEFAULT_CLUSTER_DOMAIN } from "@arctic/core/access";
 import { readDnsName } from "@arctic/core/internal";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { explainNoNames } from "../../compat/old-agents.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 import { say } from "../../view/output.ts";
 
@@ -19,7 +18,7 @@ export default class NamesDomain extends PolicyCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(NamesDomain);
     const { client } = await this.connect(flags);
-    const before = await client.getClusterDomain().catch(explainNoNames);
+    const before = await client.getClusterDomain();
     if (args.domain === undefined) return this.print(flags, before, () => before.domain);
     if (!(await this.mayChange(client, [{ type: "cluster_domain", value: { domain: args.domain } }], flags))) return;
     await this.watchDeviceFiles(client);

@@ -1,4 +1,3 @@
-import { explainNoNames } from "../../compat/old-agents.ts";
 import { namesTable } from "../../names/view.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { cacheNames } from "../../session/name-cache.ts";
@@ -16,7 +15,7 @@ export default class NamesList extends ClusterCommand {
     const { flags } = await this.parse(NamesList);
     const session = await this.connect(flags);
     const { client } = session;
-    const { cluster_domain, resolvers } = await client.listNames({ limit: 1 }).catch(explainNoNames);
+    const { cluster_domain, resolvers } = await client.listNames({ limit: 1 });
     const [names, domains] = await Promise.all([client.allNames(), client.allDomains()]);
     const servers = names.filter(({ type }) => type === "server");
     cacheNames(session, { dnsNames: [...servers, ...domains] });

@@ -1,8 +1,7 @@
 import { isId } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { unlessUnavailable } from "../../access/observe.ts";
-import { oldPeersDeleteFlags } from "../../compat/deprecated.ts";
+import { unlessForbidden } from "../../access/observe.ts";
 import { warnIfKeyIsShared } from "../../devices/failover.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -25,7 +24,6 @@ export default class PeersDelete extends ClusterCommand {
   ];
   static override flags = {
     reason: Flags.string({ helpValue: "TEXT", summary: "Reason, visible to all peers." }),
-    ...oldPeersDeleteFlags,
   };
   static override args = {
     peer: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the peer." }),
@@ -46,7 +44,7 @@ export default class PeersDelete extends ClusterCommand {
     }
     const peer = pickPeer(peers, args.peer);
     const name = `${peer.name} (${peer.id})`;
-    for (const network of (await unlessUnavailable(client.allNetworks())) ?? [])
+    for (const network of (await unlessForbidden(client.allNetworks())) ?? [])
       if (network.peer_ids.includes(peer.id))
         say(`Warning: the network ${network.name} loses ${network.peer_ids.length > 1 ? "a" : "its only"} gateway.`);
     await warnIfKeyIsShared(client, peer.id, peer.name);

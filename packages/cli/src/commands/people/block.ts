@@ -2,7 +2,6 @@ import { isPersonId } from "@arctic/core/internal";
 import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { warn } from "../../devices/warnings.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 import { personArg, pickPerson } from "../../sign-in/pick-person.ts";
@@ -22,7 +21,7 @@ export default class PeopleBlock extends PolicyCommand {
     const { args, flags } = await this.parse(PeopleBlock);
     const given = descriptionFrom(flags.description);
     const { client } = await this.connect(flags);
-    const [people, peers] = await Promise.all([client.allPeople().catch(explainNoSignIn), client.allPeers()]);
+    const [people, peers] = await Promise.all([client.allPeople(), client.allPeers()]);
     // This peer may not have heard of a person who has just signed in at another gateway.
     const isUnseen = isPersonId(args.person) && !people.some(({ id }) => id === args.person);
     const unseen = { id: args.person, name: "", leases: [], devices: [], block: undefined };

@@ -1,4 +1,3 @@
-import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { NO_DELEGATION, peopleTable } from "../../sign-in/view.ts";
 
@@ -9,7 +8,7 @@ export default class PeopleList extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(PeopleList);
     const { client } = await this.connect(flags);
-    const { delegation } = await client.getSignIn().catch(explainNoSignIn);
+    const { delegation } = await client.getSignIn();
     const [all, peers] = await Promise.all([client.allPeople(), client.allPeers()]);
     const people = all.sort((a, b) => a.name.localeCompare(b.name));
     this.print(flags, { people }, () => {

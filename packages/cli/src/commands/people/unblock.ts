@@ -1,6 +1,5 @@
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { personArg, pickPerson } from "../../sign-in/pick-person.ts";
 import { personText } from "../../sign-in/view.ts";
@@ -17,7 +16,7 @@ export default class PeopleUnblock extends PolicyCommand {
   async run(): Promise<void> {
     const { args, flags } = await this.parse(PeopleUnblock);
     const { client } = await this.connect(flags);
-    const person = pickPerson(await client.allPeople().catch(explainNoSignIn), args.person);
+    const person = pickPerson(await client.allPeople(), args.person);
     if (person.block === undefined)
       throw new Failure(EXIT.general, "NOT_FOUND", oneLine(`${personText(person)} is not blocked.`));
     if (!(await this.mayChange(client, [{ type: "block", name: person.id, value: null }], flags))) return;

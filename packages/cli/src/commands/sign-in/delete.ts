@@ -1,6 +1,5 @@
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 import { countText } from "../../view/format.ts";
@@ -15,7 +14,7 @@ export default class SignInDelete extends PolicyCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(SignInDelete);
     const { client } = await this.connect(flags);
-    const { delegation, device_count } = await client.getSignIn().catch(explainNoSignIn);
+    const { delegation, device_count } = await client.getSignIn();
     if (delegation === undefined)
       throw new Failure(EXIT.general, "NOT_FOUND", "there is no delegation, so nobody can sign in.");
     const devices = countText(device_count, "enrolled device");

@@ -1,9 +1,8 @@
 import { ApiError, type Client, type Delegation, type DelegationInput, type Peer } from "@arctic/client";
-import { CATALOG, isEnded } from "@arctic/controlplane";
+import { isEnded } from "@arctic/controlplane";
 import * as Flags from "@oclif/core/flags";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
-import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { warn } from "../../devices/warnings.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { namesText } from "../../session/file-watch.ts";
@@ -43,10 +42,7 @@ export default class SignInSetup extends PolicyCommand {
     const flags = { ...given, peer: undefined };
     const session = await this.connect(flags);
     const { client } = session;
-    const [{ delegation: before }, peers] = await Promise.all([
-      client.getSignIn().catch(explainNoSignIn),
-      client.allPeers(),
-    ]);
+    const [{ delegation: before }, peers] = await Promise.all([client.getSignIn(), client.allPeers()]);
     const asked = termsFrom(given, before, peers);
     await client.checkChanges([{ type: "delegation", value: asked }]);
 
@@ -79,8 +75,7 @@ export default class SignInSetup extends PolicyCommand {
     const redirect_urls = delegation.gateways.map(({ url }) => `${url}/callback`);
     this.print(flags, { ...delegation, redirect_urls }, () => setupText(delegation, peers));
     await awaitPages(client, receivers);
-    await sayNextSteps(
-      client,
+    sayNextSteps(
       delegation,
       rules.flatMap(({ from }) => from),
     );
@@ -150,13 +145,7 @@ function setupText(delegation: Delegation, peers: readonly Peer[]): string {
 }
 
 /** @param selectors the selectors from which rules allow connections */
-async function sayNextSteps(
-  client: Client,
-  { groups, gateways }: Delegation,
-  selectors: readonly string[],
-): Promise<void> {
-  const outdated = (await client.getAccess()).gateways_without_enrolments?.map(({ name }) => name).join(", ");
-  if (outdated) warn([CATALOG.enrolments_refused.text({ gateways: outdated })]);
+function sayNextSteps({ groups, gateways }: Delegation, selectors: readonly string[]): void {
   const unused = groups.find(({ group }) => !selectors.includes(group));
   if (unused !== undefined)
     say(

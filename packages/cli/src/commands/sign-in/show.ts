@@ -1,5 +1,4 @@
 import type { Peer, SignInGateway } from "@arctic/client";
-import { explainNoSignIn } from "../../compat/old-agents.ts";
 import { askMembers } from "../../diagnosis/ask-members.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { gatewayName, NO_DELEGATION, termsFields } from "../../sign-in/view.ts";
@@ -22,7 +21,7 @@ export default class SignInShow extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(SignInShow);
     const { client } = await this.connect(flags);
-    const [signIn, peers] = await Promise.all([client.getSignIn().catch(explainNoSignIn), client.allPeers()]);
+    const [signIn, peers] = await Promise.all([client.getSignIn(), client.allPeers()]);
     const { delegation, people_count, device_count } = signIn;
     if (delegation === undefined) return this.print(flags, signIn, () => NO_DELEGATION);
     const listed = peers.filter(({ id }) => delegation.gateways.some(({ peer_id }) => peer_id === id));

@@ -1,8 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { ApiError } from "@arctic/client";
-import { isUnknownRoute } from "@arctic/client/portable";
 import type { SignInCheck } from "@arctic/client/schema";
-import { explainNoSignIn, outdatedPeer } from "../../compat/old-agents.ts";
 import { warn } from "../../devices/warnings.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -25,7 +22,7 @@ export default class SignInTry extends ClusterCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(SignInTry);
     const { client } = await this.connect({ ...flags, peer: undefined });
-    const [{ delegation }, peers] = await Promise.all([client.getSignIn().catch(explainNoSignIn), client.allPeers()]);
+    const [{ delegation }, peers] = await Promise.all([client.getSignIn(), client.allPeers()]);
     if (delegation === undefined)
       throw new Failure(EXIT.general, "NOT_FOUND", "there is nothing to test.", { next: NO_DELEGATION });
     const peer = pickPeer(peers, flags.peer ?? delegation.gateways[0]?.peer_id ?? "");
@@ -33,9 +30,7 @@ export default class SignInTry extends ClusterCommand {
     if (page === undefined)
       throw usageFailure(`--peer ${flags.peer} is not in the delegation.`, "See arctic sign-in show.");
     const gateway = peer.is_local ? client : client.viaPeer(peer.id);
-    let test = await gateway.createSignInTest().catch((error: unknown) => {
-      throw error instanceof ApiError && isUnknownRoute(error) ? outdatedPeer(error, "tests of the sign-in") : error;
-    });
+    let test = await gateway.createSignInTest();
     const certificate = await checkCertificate(page);
     if (certificate.remedy !== undefined) warn([`${certificate.name}: ${certificate.text}. ${certificate.remedy}`]);
     say(`Open this address in a browser, and sign in:\n  ${test.url}`);

@@ -18,13 +18,11 @@ import {
   subjectAfter,
   subjectsIn,
   titleOf,
-  withRulesRecreated,
 } from "@arctic/controlplane";
 import { Access, lanNameOf } from "@arctic/core/access";
 import { delegatedGroups } from "@arctic/core/internal";
 import type { ObservedAccess } from "../../access/observe.ts";
 import { observedState } from "../../access/observe.ts";
-import { withExpiriesForSuspensions } from "../../compat/old-device-edits.ts";
 import { exportedAccess } from "./export.ts";
 import type { Skipped } from "./revoked-keys.ts";
 import { allowedDevices, ruleNarrower } from "./revoked-keys.ts";
@@ -74,10 +72,9 @@ export function planAccess(
 ): AccessPlan {
   const present = observedState(observed);
   const { wanted, unlisted, skipped } = wantedBy(compose, present, observed, idOf, isPruning);
-  const planned = diff(present, wanted);
-  const after = apply(present, planned);
+  const steps = diff(present, wanted);
+  const after = apply(present, steps);
   const access = accessIn(after);
-  const steps = observed?.takesChangeSets === true ? planned : withRulesRecreated(planned);
 
   const nameById = new Map(compose.peers.map(({ name }) => [idOf(name), name]));
   const nameOf = (id: string) => nameById.get(id) ?? id;
@@ -85,7 +82,7 @@ export function planAccess(
     const type = step.type as ResourceType;
     const before = step.present?.settings;
     const isListed = !step.wanted && type === "rule" && compose.access?.some(({ name }) => name === before?.name);
-    const why = !isListed ? "pruned" : planned.includes(step) ? "revoked" : "replaced";
+    const why = !isListed ? "pruned" : steps.includes(step) ? "revoked" : "replaced";
     return {
       type: `${step.wanted || RESOURCES[type].settingId ? "put" : "delete"}_${type}`,
       step,
@@ -95,21 +92,19 @@ export function planAccess(
       why,
     };
   };
-  const [conflict] = planned.flatMap(({ type, wanted }) => {
+  const [conflict] = steps.flatMap(({ type, wanted }) => {
     const text = wanted && (type === "network" || type === "device") && access.conflictOf(String(wanted.name));
     return text ? `the network ${wanted.name} ${text}` : [];
   });
   const suspended = new Set(itemsOf(present, "suspension").map(({ name }) => name));
-  const changedDevices = planned.flatMap(({ type, wanted }) =>
-    type === "device" && wanted ? String(wanted.name) : [],
-  );
+  const changedDevices = steps.flatMap(({ type, wanted }) => (type === "device" && wanted ? String(wanted.name) : []));
   return {
     steps: steps.map(described),
     staySuspended: changedDevices.filter((name) => suspended.has(name)),
     skipped,
     unlisted,
     ...(conflict !== undefined && { conflict }),
-    ...(planned.length === 0 ? NO_EFFECTS : effects(present, after, { now: Date.now() })),
+    ...(steps.length === 0 ? NO_EFFECTS : effects(present, after, { now: Date.now() })),
   };
 }
 
@@ -119,7 +114,7 @@ export function isAccessStep(step: { readonly type: string }): step is AccessSte
 
 /** A file changes only the types of resources for which it has a section. */
 function wantedBy(compose: File, present: State, observed: ObservedAccess | undefined, idOf: IdOf, isPruning: boolean) {
-  const { devices = [], revokedKeys = [], takesRenames = false } = observed ?? {};
+  const { devices = [], revokedKeys = [] } = observed ?? {};
   const allowed = allowedDevices(compose.devices ?? [], devices, revokedKeys);
   const file = { ...compose, devices: allowed.devices };
   const known = new Set(
@@ -128,8 +123,7 @@ function wantedBy(compose: File, present: State, observed: ObservedAccess | unde
     ),
   );
   const suspended = compose.suspended?.filter((name) => known.has(name));
-  const isComplete = present.isComplete || observed === undefined;
-  const listed = subjectsIn(listsIn(isComplete ? { ...file, suspended } : withExpiriesForSuspensions(file), idOf));
+  const listed = subjectsIn(listsIn({ ...file, suspended }, idOf));
   const listedTitles = new Set(listed.map(titleOf));
   const presentByTitle = new Map(present.subjects.map((subject) => [titleOf(subject), subject]));
   const exportedByTitle = abridgedExport(compose, observed, idOf);
@@ -143,7 +137,7 @@ function wantedBy(compose: File, present: State, observed: ObservedAccess | unde
   // A setting is omitted if the file gives its default value.
   const pruned = new Set(omitted.filter(({ type }) => isPruning || resourceOf(type)?.settingId));
   const added = listed.filter((subject) => !presentByTitle.has(titleOf(subject)));
-  const renamed = renamedSubjects(added, [...pruned], { subjects: listed }, takesRenames);
+  const renamed = renamedSubjects(added, [...pruned], { subjects: listed });
   const written = listed.map((subject) => {
     const before = presentByTitle.get(titleOf(subject)) ?? renamed.get(subject);
     const exported = exportedByTitle?.get(titleOf(subject));
@@ -170,7 +164,7 @@ function wantedBy(compose: File, present: State, observed: ObservedAccess | unde
     return rule === undefined ? [] : { ...subject, settings: rule };
   });
   return {
-    wanted: { subjects: [...kept, ...narrowed], emptyGroups: isComplete ? compose.groups : [] },
+    wanted: { subjects: [...kept, ...narrowed], emptyGroups: compose.groups },
     unlisted: omitted.filter((subject) => !pruned.has(subject)).map(titleOf),
     skipped,
   };
@@ -196,19 +190,13 @@ function abridgedExport({ revision, peers }: File, observed: ObservedAccess | un
  * A new item in the file renames an item that `--prune` would delete, if it has the same addresses or the same key.
  * Returns the present subject for each new item that renames one.
  */
-function renamedSubjects(
-  added: readonly Item[],
-  pruned: readonly Subject[],
-  listed: State,
-  takesRenames: boolean,
-): Map<Item, Subject> {
+function renamedSubjects(added: readonly Item[], pruned: readonly Subject[], listed: State): Map<Item, Subject> {
   // A renamed network keeps its first name reserved, so it has to go if a group or a device needs that name.
   const needed = new Set([
     ...itemsOf(listed, "device").flatMap(({ name }) => [name, lanNameOf(name)]),
     ...groupsIn(listed),
   ]);
-  const mayRename = ({ type, id }: Subject) =>
-    type === "device" || (type === "network" && takesRenames && !needed.has(id));
+  const mayRename = ({ type, id }: Subject) => type === "device" || (type === "network" && !needed.has(id));
   const identityOf = ({ type, settings }: Item) => `${type} ${settings.public_key} ${settings.cidr} ${settings.as}`;
   const prunedByIdentity = Map.groupBy(pruned.filter(mayRename), identityOf);
   const renamed = new Map<Item, Subject>();

@@ -34,7 +34,6 @@ import {
 } from "@arctic/core/access";
 import { delegatedGroups, isEnrolledName, isName, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
 import * as z from "zod";
-import { proxyUnlessDefault } from "../../compat/old-agents.ts";
 import type { Issue } from "../../config/yaml-issue.ts";
 
 const name = readBy(readName, z.string());
@@ -116,7 +115,7 @@ export const ruleSchema = ruleInputSchema.extend({
   name,
   from: listOr(ruleInputSchema.shape.from),
   to: listOr(ruleInputSchema.shape.to),
-  proxy: ruleInputSchema.shape.proxy.transform(proxyUnlessDefault).optional(),
+  proxy: ruleInputSchema.shape.proxy.transform((proxy) => (proxy === false ? proxy : undefined)).optional(),
   expires_at: ruleInputSchema.shape.expires_at.transform((time) => (time === "never" ? undefined : time)).optional(),
 });
 export type ComposeRule = z.infer<typeof ruleSchema>;

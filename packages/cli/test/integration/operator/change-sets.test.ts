@@ -1,6 +1,6 @@
 /** One `compose apply` takes any configuration to any other, or changes nothing. */
 import { writeFileSync } from "node:fs";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";

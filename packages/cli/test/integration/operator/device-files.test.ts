@@ -3,7 +3,7 @@
  * them.
  */
 import { readFileSync, writeFileSync } from "node:fs";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest";
 

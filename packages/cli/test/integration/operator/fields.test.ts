@@ -12,8 +12,8 @@ import {
   serverInputSchema,
   valueOfDomain,
   valueOfServer,
-} from "@arctic/agent/client";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+} from "@arctic/client";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";

@@ -1,4 +1,4 @@
-import type { DeviceState } from "@arctic/agent/client";
+import type { DeviceState } from "@arctic/client";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 

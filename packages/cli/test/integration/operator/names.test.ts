@@ -1,6 +1,6 @@
 /** An operator configures named servers and forwarded domains. The tests share one cluster, and build on each other. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 

@@ -1,5 +1,5 @@
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
-import { wireguardKeyText } from "@arctic/agent/client/portable";
+import { wireguardKeyText } from "@arctic/controlplane";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 

@@ -1,7 +1,7 @@
 /** An operator manages people and their enrolled devices. The tests share one cluster, and build on each other. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { createDeviceKeys } from "@arctic/client/internal";
 import type { PeerId } from "@arctic/core";
 import { ENROLMENTS, enrolledNameOf, personIdOf } from "@arctic/core/internal";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";

@@ -1,5 +1,5 @@
-import { ApiError, type Client } from "@arctic/agent/client";
-import { createDeviceKeys } from "@arctic/agent/client/portable";
+import { ApiError, type Client } from "@arctic/client";
+import { createDeviceKeys } from "@arctic/client/internal";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { readAccessMatrix, readOverview } from "../../../src/diagnosis/read-states.ts";

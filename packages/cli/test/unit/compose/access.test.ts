@@ -1,4 +1,4 @@
-import type { Network, Rule } from "@arctic/agent/client";
+import type { Network, Rule } from "@arctic/client";
 import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { describe, expect, test } from "vitest";
 import { composeFrom } from "../../../src/compose/export.ts";
@@ -14,7 +14,7 @@ const NETWORKS = `${PEERS}networks:
   - {name: hq, cidr: 10.1.0.0/24, peer: alpha}
   - {name: lyon, cidr: 10.2.0.0/24, peer: beta, group: branches}
 `;
-const stored = { changed_at: "2026-01-01T00:00:00.000Z", changed_by: "cli_1", etag: '"1"' } as const;
+const stored = { changed_at: "2026-01-01T00:00:00.000Z", changed_by: "cli_1", etag: '"1"', faults: [] as [] } as const;
 const lan = { ...stored, masquerade: false, state: "unknown" } as const;
 const networks: Network[] = [
   { ...lan, name: "hq", cidr: "10.1.0.0/24", peer_ids: [alpha.id], groups: [] },
@@ -66,10 +66,10 @@ describe("networks and rules in a compose file", () => {
     expect(isEqual(plan(PEERS, true))).toBe(true);
   });
 
-  test("rename a network in an order that the cluster accepts", () => {
+  test("rename a network whose addresses stay", () => {
     const renamed = `${NETWORKS.replace("lyon", "nice")}access: [{name: web, from: nice, to: hq}]`;
     const types = plan(renamed, true).steps.map(({ type }) => type);
-    expect(types).toEqual(["delete_rule", "delete_network", "put_network", "put_rule"]);
+    expect(types).toEqual(["put_network", "put_rule"]);
     expect(plan(renamed).access.conflict).toMatch(/nice .* overlaps the network lyon/);
   });
 

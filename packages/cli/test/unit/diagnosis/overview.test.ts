@@ -1,5 +1,5 @@
-import type { Report } from "@arctic/agent/client";
-import { overviewOf } from "@arctic/agent/client/portable";
+import type { Report } from "@arctic/client";
+import { overviewOf } from "@arctic/controlplane";
 import { peerId, samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
 
@@ -13,7 +13,7 @@ test("a dead site is one problem, however many services it has, and comes before
     peers: [
       alpha,
       samplePeer("beta", { state: "unreachable", is_down: true }),
-      samplePeer("gamma", { problems: ["the backup line is down"] }),
+      samplePeer("gamma", { faults: [{ code: "reported", facts: { detail: "the backup line is down" } }] }),
     ],
     services: ["x", "y"].map((name) => sampleService(name, { state: "inactive", reason: name, routes: [] })),
   });
@@ -33,18 +33,24 @@ test.each<[string, Partial<Report["links"][number]>, string]>([
   ["datagrams in one direction", { condition: "busy", bytes_received: 9 }, "in use"],
   ["an idle connection", { condition: "idle", flows_open: 1 }, "in use"],
   ["traffic that has ended", { condition: "idle", bytes_sent: 9 }, "unused"],
-  ["a connection at an old agent", { flows_open: 1 }, "in use"],
-  ["traffic of unknown age at an old agent", { bytes_sent: 9 }, "unknown"],
-  ["no traffic at an old agent", {}, "unused"],
 ])("a path without a known link and with %s", (_, traffic, line) => {
   const beta = samplePeer("beta");
-  const link = { peer_id: beta.id, state: beta.state, bytes_sent: 0, bytes_received: 0, flows_open: 0, ...traffic };
+  const link = {
+    peer_id: beta.id,
+    state: beta.state,
+    bytes_sent: 0,
+    bytes_received: 0,
+    rate_sent_bps: 0,
+    rate_received_bps: 0,
+    flows_open: 0,
+    ...traffic,
+  };
   expect(overview({ peers: [alpha, beta], report: { name: "alpha", links: [link] } }).sites[1]).toMatchObject({ line });
 });
 
 test("a site that reaches no other one suspects its own line", () => {
   const dead = ["beta", "gamma"].map((name) => samplePeer(name, { state: "unreachable", is_down: true }));
-  expect(overview({ peers: [alpha, ...dead] }).problems).toMatchObject([
+  expect(overview({ peers: [{ ...alpha, is_cut_off: true }, ...dead] }).problems).toMatchObject([
     { text: expect.stringContaining("this site") },
   ]);
 });

@@ -1,12 +1,11 @@
 import { readFileSync } from "node:fs";
-import type { Fault, Report, Server } from "@arctic/agent/client";
-import { CATALOG, type ClusterView, problemsOf } from "@arctic/agent/client/portable";
+import type { Fault, Server } from "@arctic/client";
+import { CATALOG, type ClusterView, problemsOf } from "@arctic/controlplane";
 import { faultText } from "@arctic/core/faults";
 import { peerId, samplePeer, sampleService } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
 import { healthFaults } from "../../../../dataplane/src/monitoring/diagnose/host-health.ts";
 import { FAULT_CODES } from "../../../../dataplane/src/plan/contract/inspection.ts";
-import { hiddenNamesWarnings } from "../../../src/compat/old-agents.ts";
 
 const fault = (code: string, facts: Fault["facts"] = {}): Fault => ({ code, facts: { detail: code, ...facts } });
 const cluster = (atAlpha: Fault[], atBeta: Fault[], more: Partial<ClusterView> = {}) =>
@@ -44,13 +43,6 @@ test("a code from a later version is shown, also if it names a property of every
   const peers = [samplePeer("alpha", { faults: ["warp_failed", "constructor"].map((code) => ({ code, facts: {} })) })];
   const texts = problemsOf({ peers, networks: [], rules: [], services: [] }).map(({ text }) => text);
   expect(texts).toEqual(["alpha: warp_failed", "alpha: constructor"]);
-});
-
-test("a peer before 0.4 is reported by its texts", () => {
-  const checks = [{ name: "storage", status: "failing", reason: "writes are refused" }];
-  const reports = [{ peer_id: peerId("b"), checks, findings: [{ part: "tcp", text: "a firewall" }] }] as Report[];
-  const problems = problemsOf({ peers: [samplePeer("beta")], networks: [], rules: [], services: [], reports });
-  expect(problems.map(({ text }) => text)).toEqual(["beta: writes are refused", "beta: a firewall"]);
 });
 
 test("peers that do not answer, differ in their versions, or have shadowed routes are reported", () => {
@@ -91,22 +83,8 @@ test("the catalog has every code of the data plane, and the manual has every cod
   expect(Object.keys(CATALOG).filter((code) => !page.includes(`\`${code}\``))).toEqual([]);
 });
 
-test("servers with the same fault are one problem, and gateways without a resolver are named", () => {
+test("servers with the same fault are one problem", () => {
   const faults = [{ code: "server_unusable", facts: { cause: "name_taken" } }];
   const servers = ["mail", "wiki"].map((name) => ({ name, faults }) as unknown as Server);
-  const gateways_without_resolver = [{ peer_id: peerId("b"), name: "beta" }];
-  const access = { requires_approval: true, outdated_peers: [], gateways_without_resolver };
-  expect(cluster([], [], { servers, access })).toEqual(["warning server_unusable mail", "warning resolvers_missing"]);
-});
-
-test("the gateways that refuse enrolled devices are one problem", () => {
-  const gateways_without_enrolments = ["b", "c"].map((name) => ({ peer_id: peerId(name), name }));
-  const access = { requires_approval: true, outdated_peers: [], gateways_without_enrolments };
-  expect(cluster([], [], { access })).toEqual(["warning enrolments_refused"]);
-});
-
-test("an old agent's view is marked as incomplete only if another member may hold names", () => {
-  const old = samplePeer("alpha", { is_local: true, agent_version: "0.5.2" });
-  expect(hiddenNamesWarnings([old, samplePeer("beta", { agent_version: "0.5.0" })])).toEqual([]);
-  expect(hiddenNamesWarnings([old, samplePeer("beta", { agent_version: "0.6.0" })])[0]).toContain("--peer beta");
+  expect(cluster([], [], { servers })).toEqual(["warning server_unusable mail"]);
 });

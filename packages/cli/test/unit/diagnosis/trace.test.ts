@@ -1,6 +1,5 @@
-import type { Hop, Trace } from "@arctic/agent/client";
-import { entryFor, joinHops, traceBothEnds } from "@arctic/agent/client/portable";
-import { traceToName } from "@arctic/controlplane";
+import type { Hop, Trace } from "@arctic/client";
+import { entryFor, joinHops, traceBothEnds } from "@arctic/controlplane";
 import { samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { describe, expect, test } from "vitest";
 import { redact } from "../../../src/diagnosis/redact.ts";
@@ -65,21 +64,6 @@ describe("the hops of both ends", () => {
       peer === "peer_a" ? { ...near, exit: { id: "peer_b", name: "b" } } : { hops: [hop("service", "failing")] };
     const { hops } = await traceBothEnds({ trace, exitOf }, "peer_a", request);
     expect(hops.at(-1)).toEqual(hop("exit", "failing", expect.stringContaining("b has not applied")));
-  });
-
-  test("follow the address in the records if the entry is too old for names", async () => {
-    const tracer: Parameters<typeof traceToName>[0] = {
-      exitOf,
-      trace: async (_, { destination }) => {
-        if (destination === "wiki") throw Object.assign(new Error("refused"), { code: "INVALID_REQUEST" });
-        return { hops: [hop("destination", "ok", destination)] };
-      },
-      addressesOf: async (_, peer) => (peer ? undefined : { type: "server", addresses: ["fd71::5", "10.71.3.5"] }),
-    };
-    expect(await traceToName(tracer, { id: "peer_a", name: "a" }, { ...request, destination: "wiki" })).toMatchObject({
-      lookup: { status: "failing", text: expect.stringMatching(/^a is too old/) },
-      hops: [hop("destination", "ok", "10.71.3.5")],
-    });
   });
 
   test("take the exit's finding about the server's route only if the server was silent", () => {

@@ -1,4 +1,5 @@
-import { grantsAccess, type Settings } from "@arctic/agent/client/portable";
+import type { Settings } from "@arctic/client/portable";
+import { grantsAccess } from "@arctic/controlplane";
 import { Access } from "@arctic/core/access";
 import { peerId } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";

@@ -1,14 +1,14 @@
-import type { Change, Peer } from "@arctic/agent/client";
+import type { Change, Peer } from "@arctic/client";
+import type { Settings } from "@arctic/client/portable";
 import {
   changesSince,
   entriesOf,
   type Plan,
   reasonForReplacing,
   rollbackPlan,
-  type Settings,
   type Subject,
   stepText,
-} from "@arctic/agent/client/portable";
+} from "@arctic/controlplane";
 import { peerId, samplePeer } from "@arctic/testkit/cli/samples.ts";
 import fc from "fast-check";
 import { expect, test } from "vitest";
@@ -87,7 +87,7 @@ test("a rollback past the replacement of a host restores its services on the new
   ]);
 });
 
-test("a rollback frees a network of its rules before it deletes it, and leaves a peer's new address alone", () => {
+test("a rollback points a rule back at the network that it restores, and leaves a peer's new address alone", () => {
   const subjects: Subject[] = [
     { type: "network", id: "new", settings: { name: "new" } },
     { type: "rule", id: "web", settings: { name: "web", from: ["all"], to: ["new"] } },
@@ -100,13 +100,7 @@ test("a rollback frees a network of its rules before it deletes it, and leaves a
     change("network", "old", { name: "old" }),
   ];
   const plan = rollbackPlan(changes, { subjects, peers: [] });
-  expect(texts(plan, [])).toEqual([
-    "delete rule web",
-    "delete network new",
-    "create network old",
-    "create rule web",
-    "change peer typo",
-  ]);
+  expect(texts(plan, [])).toEqual(["delete network new", "create network old", "change rule web", "change peer typo"]);
   expect(plan.steps.at(-1)?.wanted).toEqual({ name: "beta", addresses: ["now"] });
 });
 

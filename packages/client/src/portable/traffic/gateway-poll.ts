@@ -5,7 +5,7 @@ export type GatewayPeer = Pick<Peer, "id" | "name" | "is_down" | "is_unknown" | 
 
 export type GatewayReply<T> =
   | { readonly peer: GatewayPeer; readonly state: "answered"; readonly value: T }
-  | { readonly peer: GatewayPeer; readonly state: "down" | "no_dataplane" | "no_answer" | "outdated" }
+  | { readonly peer: GatewayPeer; readonly state: "down" | "no_dataplane" | "no_answer" }
   | { readonly peer: GatewayPeer; readonly state: "failed"; readonly error: Error };
 
 /** Whether a gateway's data is part of a result. A peer without a data plane has no data. */
@@ -75,7 +75,7 @@ async function replyOf<T>(peer: GatewayPeer, ask: GatewayPollOptions<T>["ask"]):
     return { peer, state: "answered", value: await ask(peer) };
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    return statusOf(error) === 404 ? { peer, state: "outdated" } : { peer, state: "failed", error };
+    return { peer, state: "failed", error };
   }
 }
 
@@ -101,16 +101,14 @@ export function gatewayStatuses<T, Details extends object>(
   replies: readonly GatewayReply<T>[],
   detailsOf: (value: T) => Details,
 ): (GatewayStatus & Partial<Details>)[] {
-  // An agent refuses to relay a route that it does not know, so only an answer proves the called agent up to date.
-  const isRelayCurrent = replies.some(({ state }) => state === "answered");
   return replies.map((reply) => {
     const status = { peer_id: reply.peer.id, name: reply.peer.name, state: reply.state };
-    const more = reply.state === "answered" ? detailsOf(reply.value) : { reason: reasonOf(reply, isRelayCurrent) };
+    const more = reply.state === "answered" ? detailsOf(reply.value) : { reason: reasonOf(reply) };
     return { ...status, ...more } as GatewayStatus & Partial<Details>;
   });
 }
 
-function reasonOf(reply: Exclude<GatewayReply<unknown>, { state: "answered" }>, isRelayCurrent: boolean): string {
+function reasonOf(reply: Exclude<GatewayReply<unknown>, { state: "answered" }>): string {
   switch (reply.state) {
     case "down":
       if (reply.peer.is_unknown === true) return "unreachable from the answering peer";
@@ -119,8 +117,6 @@ function reasonOf(reply: Exclude<GatewayReply<unknown>, { state: "answered" }>, 
       return "it has no data plane, so it carries no traffic";
     case "no_answer":
       return "it has not answered in time";
-    case "outdated":
-      return `it${isRelayCurrent ? "" : " or the called agent"} runs an older release: upgrade Arctic there`;
     case "failed":
       return reply.error.message.replace(/\.$/, "");
   }

@@ -27,8 +27,6 @@ export const STATUS_BY_CODE = {
   CANNOT_REVOKE_CURRENT: 422,
   ADMISSION_NEEDED: 422,
   SIGNATURE_NEEDED: 422,
-  /** @deprecated No longer sent: see `duplicate_identity_at` of the status. */
-  IDENTITY_CLONED: 422,
   PEER_LEFT: 422,
   RATE_LIMITED: 429,
   INTERNAL: 500,

@@ -23,7 +23,7 @@ export const machineSchema = z.object({
   device: z.string().optional(),
   /** The name of the person who has enrolled that device. */
   person: z.string().optional(),
-  /** The named server that has this address now. Absent before 0.6. */
+  /** The named server that has this address now. */
   name: z.string().optional(),
 });
 export type Machine = z.infer<typeof machineSchema>;

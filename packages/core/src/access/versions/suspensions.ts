@@ -3,12 +3,12 @@
  * rename of the device replaces it.
  */
 
-import { isOldResumption } from "../../compat/old-suspensions.ts";
 import { isJsonObject } from "../../encoding/json.ts";
 import { hasShape, object, optional } from "../../encoding/shape.ts";
 import { instant } from "../../identity/fields.ts";
 import type { ClientId } from "../../identity/id.ts";
 import type { LiveRecord } from "../../registry/record.ts";
+import { isResumptionByBatch } from "../stored/resumption-batches.ts";
 import type { Edit } from "./basis.ts";
 import { deviceKeyOf } from "./basis.ts";
 import { authorship, type Versions } from "./versions.ts";
@@ -44,7 +44,7 @@ export function suspensionsIn(edits: readonly Edit[], versions: Versions): Map<s
     if (!subject.startsWith(SUSPENSION_PREFIX) || !isSuspending(record) || !versions.headsOf(subject).includes(edit))
       continue;
     const key = subject.slice(SUSPENSION_PREFIX.length);
-    if (edits.some((other) => isOldResumption(other.record, record) && deviceKeyOf(other) === key)) continue;
+    if (edits.some((other) => isResumptionByBatch(other.record, record) && deviceKeyOf(other) === key)) continue;
     const value: unknown = record.body.value;
     const expires_at = hasShape(suspensionShape, value) ? value.expires_at : undefined;
     suspensions.set(key, { expires_at, ...authorship(edit) });

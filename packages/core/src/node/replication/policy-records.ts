@@ -1,8 +1,6 @@
 import { authorOf, editsFrom } from "../../access/versions/edits.ts";
 import { Removals } from "../../access/versions/removals.ts";
 import * as LIMITS from "../../base/limits.ts";
-import { capabilitiesOf } from "../../compat/capabilities.ts";
-import type { PeerBody } from "../../kinds/peer.ts";
 import { policySubjectOf } from "../../kinds/policy.ts";
 import type { SignedRecord } from "../../registry/record.ts";
 import { isExpired } from "../../registry/retention.ts";
@@ -52,15 +50,9 @@ export class PolicyRecords {
     for (const { key, record } of old) if (this.isObsolete(record)) registry.drop(key);
   }
 
-  /**
-   * Returns the void records, which must not erase the earlier version that is in force. Returns none while the cluster
-   * has a member that does not enforce revocations: that member erases the earlier version anyway, and the digests
-   * would never agree unless this peer does the same.
-   */
+  /** Returns the void records, which must not erase the earlier version that is in force. */
   #voidRecords(): ReadonlySet<SignedRecord> {
     const { registry, authority } = this.#state;
-    const peers = registry.live("peer").map(({ body }) => capabilitiesOf(body as unknown as PeerBody));
-    if (peers.some((peer) => peer.knowsNetworks && !peer.enforcesRevocations)) return new Set();
     const edits = editsFrom(registry.live("policy"), authority.clients);
     const removals = new Removals(edits);
     return new Set(edits.filter((edit) => removals.voids(edit)).map(({ record }) => record));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Access, faultsOfRule, type Gateways, matchesAt, type Network, type Rule } from "../../../src/access.ts";
+import { Access, matchesAt, type Network, type Rule } from "../../../src/access.ts";
 import type { PeerId } from "../../../src/identity/id.ts";
 
 const networks: Network[] = ["hq", "shop"].map((name, at) => ({
@@ -18,19 +18,5 @@ test("a rule that expires is not merged with a lasting rule between the same net
   expect(matches.map(({ ports, expires_at }) => [ports?.map(({ first }) => first), expires_at])).toEqual([
     [[80], undefined],
     [[22], repair.expires_at],
-  ]);
-});
-
-test("a gateway that ignores rules with an expiry is a fault of those rules", () => {
-  const gateways: Gateways = (name) => ({
-    name,
-    needsProxy: false,
-    ignoresExpiringRules: name === "peer_hq",
-    links: [],
-    faults: [],
-  });
-  expect(faultsOfRule(web, access, gateways)).toEqual([]);
-  expect(faultsOfRule(repair, access, gateways)).toEqual([
-    { code: "rule_network_unusable", facts: { cause: "gateway_without_expiry", network: "hq", gateway: "peer_hq" } },
   ]);
 });

@@ -6,7 +6,7 @@ const cidr = "10.1.0.0/24";
 const HQ: Network = { name: "hq", cidr, peer_ids: [], groups: [], masquerade: false };
 
 function refusalFor(reported: Omit<Gateway["faults"][number], "cidr">): Fault {
-  const gateway = { name: "paris", needsProxy: false, links: [], faults: [{ cidr, ...reported }] };
+  const gateway = { name: "paris", links: [], faults: [{ cidr, ...reported }] };
   return whyNotCarried(HQ, gateway) ?? expect.fail("the network is carried");
 }
 

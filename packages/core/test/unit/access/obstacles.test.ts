@@ -1,6 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { Access, type Gateway, type Network, obstaclesTo, type Rule, rulesAsCarried } from "../../../src/access.ts";
-import { formatCidr } from "../../../src/encoding/cidr.ts";
+import { Access, type Gateway, type Network, obstaclesTo, type Rule } from "../../../src/access.ts";
 import type { PeerId } from "../../../src/identity/id.ts";
 
 const network = (name: string, cidr: string, peers: string, as?: string): Network => ({
@@ -28,7 +27,6 @@ const rule = (from: string, to: string, more: Partial<Rule> = {}): Rule => ({
 type Changes = Readonly<Record<string, Partial<Gateway>>>;
 const gatewaysWith = (changes: Changes) => (name: string) => ({
   name,
-  needsProxy: false,
   links: [],
   faults: [],
   ...changes[name],
@@ -85,17 +83,4 @@ describe("a rule to the internet", () => {
   it("minds neither private prefixes nor those of other links", () => {
     expect(obstacles([out], linked(["10.3.0.1/24", "fd03::1/64", "fe80::1/64"], ["2001:db8::1/64"]))).toBe("");
   });
-});
-
-it("a rule goes without the proxy only between networks whose gateways all can", () => {
-  const rules = [rule("all", "hq", { proxy: false })];
-  const changes = { l2: { needsProxy: true } };
-  const carried = rulesAsCarried(new Access(NETWORKS, rules), gatewaysWith(changes));
-  const hasLyon = carried.map(({ from, proxy }) => [proxy, from[0]?.addresses.map(formatCidr).includes("10.2.0.0/24")]);
-  expect(hasLyon).toEqual([
-    [undefined, true],
-    [false, false],
-  ]);
-  expect(carried[1]?.from[0]?.addresses.map(formatCidr)).toContain("10.3.0.0/24");
-  expect(obstacles(rules, changes)).toMatch(/proxy to and from l2: upgrade/);
 });

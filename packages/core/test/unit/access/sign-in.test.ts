@@ -126,7 +126,7 @@ describe("an enrolled device", () => {
 
   it("may be named in a rule by an empty group, or without a lease", () => {
     const { access, rules } = policyWith([withPeople([{ ...anna, until: 0 }])]);
-    const gateways = () => ({ name: "", needsProxy: false, links: [], faults: [] });
+    const gateways = () => ({ name: "", links: [], faults: [] });
     const faulty = rules.filter((rule) => faultsOfRule(rule, access, gateways).length > 0);
     expect(faulty.map(({ name }) => name)).toEqual(["r5", "r6", "r7"]);
   });

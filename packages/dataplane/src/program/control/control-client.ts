@@ -49,11 +49,11 @@ export interface DataplaneClient {
    * The checks of paths, and the number of implausible values that the data plane and this connection have dropped.
    * Refused before 0.6.
    */
-  activity?(): Promise<ActivityReport>;
+  activity(): Promise<ActivityReport>;
   /** Asks this host's DNS resolver for a name. Refused before 0.6. */
-  lookup?(request: LookupRequest): Promise<Lookup>;
+  lookup(request: LookupRequest): Promise<Lookup>;
   /** The state of the resolver, and its recent clients. */
-  resolver?(): Promise<ResolverReport>;
+  resolver(): Promise<ResolverReport>;
   /** Called once when the connection ends, or at once if it has already ended. */
   onClose(listener: () => void): void;
   close(): void;

@@ -23,7 +23,7 @@ import {
   ulidOf,
 } from "@arctic/core";
 import type { LocalMetadata } from "../storage/store/store.ts";
-import type { StandsFor } from "./old-clients.ts";
+import type { StandsFor } from "./hashed-secrets.ts";
 
 /** True from the first start with the data of 0.1 until an operator has founded the cluster again. */
 export function awaitsUpgrade({ old_secrets }: LocalMetadata): boolean {

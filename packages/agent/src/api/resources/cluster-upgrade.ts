@@ -3,9 +3,9 @@ import type { BodyOf, OperationName, ReplyOf } from "@arctic/client/schema";
 import { oldHashOf, proofOfOldHash } from "@arctic/client/signing";
 import { Refusal } from "@arctic/controlplane/agent";
 import { type Crypto, founderOf, type Millis, operatorKeyFrom, recordKey, type SignedRecord } from "@arctic/core";
-import { throwIfRejected } from "../../api/http/refusals.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import { awaitsUpgrade, confirmedDecisions, oldAdminHashes, oldPeersOf } from "../old-decisions.ts";
+import { awaitsUpgrade, confirmedDecisions, oldAdminHashes, oldPeersOf } from "../../stored/peer-decisions.ts";
+import { throwIfRejected } from "../http/refusals.ts";
 
 /** The operations that a peer answers between an upgrade from 0.1 and `arctic cluster upgrade`. */
 const BEFORE_UPGRADE: ReadonlySet<OperationName> = new Set([

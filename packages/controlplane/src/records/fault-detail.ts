@@ -1,6 +1,6 @@
 /**
- * Serves 0.4, whose faults hold a sentence in the fact `detail`. Its agents, CLIs and dashboards display that fact, and
- * scripts and the receivers of webhooks read it. Also runs in a browser.
+ * Gives faults the fact `detail`, which holds their sentence. A reader that does not know a fault's code displays that
+ * fact, and so may the receiver of a webhook.
  */
 import { type Fault, type FaultCode, faultText } from "@arctic/core/faults";
 
@@ -21,24 +21,16 @@ const SENTENCE_IS_DETAIL: ReadonlySet<string> = new Set<FaultCode>([
   "rule_matches_nothing",
   "rule_network_unusable",
   "rule_target_hidden",
-  "rule_keeps_proxy",
   "rule_ipv6_bypass",
 ]);
 
 /** For these codes, `detail` is the fact `error`. */
 const ERROR_IS_DETAIL: ReadonlySet<string> = new Set<FaultCode>(["storage_failed", "peer_silent"]);
 
-/** The facts that 0.4 sends beside `detail`. */
+/** The facts that a report always has beside `detail`. */
 const BESIDE_DETAIL = ["detail", "peer_id", "others", "uplink", "state"];
 
-/** The facts that the callers of `CATALOG` may leave out. */
-const OPTIONAL_FACTS: Readonly<Record<string, Fault["facts"]>> = {
-  peer_down: { seen: "", affects: "" },
-  service_inactive: { detail: "" },
-  service_degraded: { detail: "" },
-};
-
-/** Adds `detail` to a fault that is about to leave this agent, if 0.4 expects that fact. */
+/** Adds `detail` to a fault that is about to leave this agent, if its code has that fact. */
 export function withDetail({ code, facts }: Fault): Fault {
   if (SENTENCE_IS_DETAIL.has(code)) return { code, facts: { ...facts, detail: faultText({ code, facts }) } };
   const { error } = facts;
@@ -49,11 +41,4 @@ export function withDetail({ code, facts }: Fault): Fault {
 export function withDetailOnly({ code, facts }: Fault): Fault {
   if (facts.detail === undefined) return { code, facts };
   return { code, facts: Object.fromEntries(Object.entries(facts).filter(([name]) => BESIDE_DETAIL.includes(name))) };
-}
-
-/** Adds the facts that a sentence needs to a fault that may come from 0.4. */
-export function withOldFactsRead({ code, facts }: Fault<FaultCode>): Fault {
-  const { detail } = facts;
-  const error = ERROR_IS_DETAIL.has(code) && detail !== undefined ? { error: detail } : undefined;
-  return { code, facts: { ...OPTIONAL_FACTS[code], ...error, ...facts } };
 }

@@ -1,2 +1,0 @@
-/** `@arctic/agent/client` is an alias of `@arctic/client`. */
-export * from "@arctic/client";
