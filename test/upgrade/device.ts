@@ -34,7 +34,7 @@ export async function expectPhoneWorking(phone: Laptop): Promise<void> {
 }
 
 /** A device joins an upgraded gateway, and reaches a LAN of an old gateway. Throws if a rule does not hold. */
-export async function expectDeviceBesideRelease(cluster: MixedCluster, knowsNames: boolean): Promise<undefined> {
+export async function expectDeviceBesideRelease(cluster: MixedCluster): Promise<undefined> {
   const { world, upgraded, old } = cluster;
   const must = commandsAt(arcticOn(world, "backbone"), upgraded);
   const lan = lanOf(old);
@@ -43,15 +43,12 @@ export async function expectDeviceBesideRelease(cluster: MixedCluster, knowsName
     await laptop.connect(
       await must(`devices add laptop --peer ${upgraded.name} --group staff --address ${laptop.address}`),
     );
-    // In 0.3, `all` includes the device, so the rule for all would let the ping come back.
     await must(`access allow --name staff --from staff --to ${lan.name} --ports ${ALLOWED_PORTS}`);
     await laptop.expectPassing(lan, ALLOWED);
     await must(`names add wiki ${machineOf(lan)}`);
-    await expectNameBesideRelease(cluster, machineOf(lan), knowsNames);
+    await expectNameBesideRelease(cluster, machineOf(lan));
     await must("access update staff --to wiki");
-    // A gateway that does not know named servers must refuse, and the CLI must say so.
-    assert.equal((await must("access list --json")).includes("gateway_without_servers"), !knowsNames);
-    await laptop.expectPassing(lan, knowsNames ? ALLOWED : []);
+    await laptop.expectPassing(lan, ALLOWED);
     await must(`access update staff --from staff,${lan.name} --to ${lan.name},laptop --ports icmp`);
     await laptop.expectPassing(lan, ["ping", "ping back"]);
     await must("names delete wiki --yes");
@@ -63,12 +60,8 @@ export async function expectDeviceBesideRelease(cluster: MixedCluster, knowsName
   }
 }
 
-/** The upgraded gateway answers its LAN with the address of `wiki`, and a trace from the old gateway's LAN says if that gateway cannot. */
-async function expectNameBesideRelease(
-  { world, upgraded, old }: MixedCluster,
-  address: string,
-  knowsNames: boolean,
-): Promise<void> {
+/** The upgraded gateway answers its LAN with the address of `wiki`, and so does the old gateway in a trace. */
+async function expectNameBesideRelease({ world, upgraded, old }: MixedCluster, address: string): Promise<void> {
   const { name, prefix } = lanOf(upgraded);
   const dig = ["dig", "+short", "+tries=1", "+time=1", `@${prefix}.1`, "wiki.arctic.internal"];
   await poll(LIMIT_MS, async () => {
@@ -77,7 +70,7 @@ async function expectNameBesideRelease(
   });
   const arctic = arcticOn(world, "backbone");
   const trace = await arctic.finish("trace", address, "wiki", "--url", `https://${upgraded.address}`);
-  assert.match(trace.stdout, new RegExp(`${old.name} ${knowsNames ? "answers wiki" : "is too old to resolve names"}`));
+  assert.match(trace.stdout, new RegExp(`${old.name} answers wiki`));
 }
 
 /**
@@ -109,7 +102,14 @@ export async function expectDeletionsBesideRelease(cluster: MixedCluster): Promi
       await oldCli(addRule);
       await expectAllowed();
     }
-    await waitUntilSettled(arctic);
+    await oldCli("devices suspend tablet");
+    await expectLockedOut();
+    // A rename is a change set, which comes into force only once all its records have arrived.
+    await oldCli("devices update tablet --name pad --yes");
+    await oldCli("devices resume pad");
+    await expectAllowed();
+    await newCli("devices delete pad --yes");
+    await expectLockedOut();
   } finally {
     await tablet.disconnect();
   }

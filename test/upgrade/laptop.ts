@@ -64,7 +64,7 @@ export class Laptop {
     });
   }
 
-  /** As `expectPassing`, for each LAN. In 0.4, a device cannot use the mapped addresses of its own gateway's LAN. */
+  /** As `expectPassing`, for each LAN. A device reaches its own gateway's mapped LAN by the real addresses, so that LAN is left out. */
   async expectPassingEverywhere(wanted: readonly Probe[]): Promise<void> {
     const lans = LANS.filter(({ gateway, as }) => gateway !== this.gateway || as === undefined);
     await Promise.all(lans.map((lan) => this.expectPassing(lan, wanted)));

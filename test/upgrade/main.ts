@@ -28,8 +28,7 @@ for (const first of choiceFlag("first", values.first, ["alpha", "gamma"] as cons
   const programs = clusterIn(world);
   const close = (): Promise<void> => world.destroy().finally(() => rm(folder, { recursive: true, force: true }));
   await withCleanup(close, async () => {
-    // Like a package, the copy is world-readable. Otherwise 0.2 workers run as root, and the upgrade
-    // resets their flows.
+    // Like a package, the copy is world-readable, because the workers run as another user.
     const release = join(folder, "release");
     await chmod(folder, 0o711);
     await cp(releaseCheckout(), release, { recursive: true, verbatimSymlinks: true });

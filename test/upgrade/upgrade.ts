@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { poll } from "@arctic/testkit/base/poll.ts";
 import { programArguments } from "@arctic/testkit/base/programs.ts";
@@ -11,12 +10,10 @@ import { type Download, serveDownloads } from "@arctic/testkit/traffic/seeded-do
 import { STAGES } from "../../packages/dataplane/src/plan/gateway/ruleset/stages.ts";
 import type { Checks } from "./checks.ts";
 import { connectPhone, expectDeletionsBesideRelease, expectDeviceBesideRelease, expectPhoneWorking } from "./device.ts";
-import { expectFieldsBesideRelease } from "./fields.ts";
 import { HeldConnections } from "./held-connections.ts";
 import { Laptop } from "./laptop.ts";
-import { expectMonitoringBesideRelease } from "./monitoring.ts";
 import { Networks } from "./networks.ts";
-import { enrolAtRelease, expectEnrolmentBesideRelease } from "./people.ts";
+import { enrolAtRelease } from "./people.ts";
 import { formCluster, HOSTS, type Host, waitUntilSettled } from "./released-cluster.ts";
 
 /** Forms a cluster with a release's programs, and replaces them host by host, as a package upgrade does. */
@@ -43,10 +40,9 @@ interface Cluster {
   /** The release's CLI. */
   readonly arctic: Arctic;
   readonly held: HeldConnections;
-  /** Absent if the release has no networks. */
-  readonly networks: Networks | undefined;
-  /** A device that stays connected throughout. Absent if the release has no devices. */
-  readonly phone: Laptop | undefined;
+  readonly networks: Networks;
+  /** A device that stays connected throughout. */
+  readonly phone: Laptop;
 }
 
 /** One step of the upgrade replaces these programs of a host. */
@@ -68,62 +64,41 @@ export async function upgradeCluster(
   const specs = HOSTS.toSorted((a, b) => Number(b.name === first) - Number(a.name === first));
   const arctic = arcticOn(world, "backbone", release);
   const held = new HeldConnections(world);
-  const networks = isAtLeast(release, "0.3") ? new Networks(world) : undefined;
-  const phone = isAtLeast(release, "0.4") ? await Laptop.plugIn(world, "phone", first, 76) : undefined;
+  const networks = new Networks(world);
+  const phone = await Laptop.plugIn(world, "phone", first, 76);
   const cluster = { world, processes, arctic, download, held, networks, phone };
-  await networks?.build();
+  await networks.build();
   await checks.need("the release forms a cluster with two services", () =>
     formCluster(world, processes, release, arctic),
   );
   await held.serve("server");
-  if (networks !== undefined) await checks.need("its networks carry traffic", () => networks.start(arctic, held));
-  if (phone !== undefined)
-    await checks.need(`a device at ${first} reaches the networks`, () => connectPhone(phone, arctic, specs[0] as Host));
+  await checks.need("its networks carry traffic", () => networks.start(arctic, held));
+  await checks.need(`a device at ${first} reaches the networks`, () => connectPhone(phone, arctic, specs[0] as Host));
 
-  const expectEnrolled = isAtLeast(release, "0.6") ? await enrolAtRelease(world, arctic, specs[0] as Host) : undefined;
+  const expectEnrolled = await enrolAtRelease(world, arctic, specs[0] as Host);
 
   const withOldAgent = new Set<Host>(specs);
-  for (const step of networks === undefined ? specs.map(wholeHost) : specs.flatMap(programByProgram)) {
+  for (const step of specs.flatMap(programByProgram)) {
     await checks.need(`${step.name}: the cluster carries traffic and takes changes`, () => upgrade(cluster, step));
     if (step.programs.includes("arctic-agent")) withOldAgent.delete(step.spec);
     const old = [...withOldAgent].at(-1);
     const upgraded = specs.findLast((spec) => !withOldAgent.has(spec));
-    if (networks !== undefined && old !== undefined) await changeRule(cluster, checks, networks, old, upgraded);
-    const isOnlyFirstUpgraded = step.spec === specs[0] && step.programs.includes("arctic-agent");
-    if (networks !== undefined && old !== undefined && isOnlyFirstUpgraded) {
-      await changeDevices(cluster, checks, old, step.spec, release);
-      if (!isAtLeast(release, "0.5"))
-        await checks.need(`the monitoring commands work, and say that ${old.name} is too old to answer`, () =>
-          expectMonitoringBesideRelease({ ...cluster, old, upgraded: step.spec }),
-        );
-      if (!isAtLeast(release, "0.6"))
-        await checks.need(`old ${old.name} gets a change set, and ignores descriptions and expiring rules`, () =>
-          expectFieldsBesideRelease({ ...cluster, old, upgraded: step.spec }),
-        );
-    }
+    if (old === undefined) continue;
+    await changeRule(cluster, checks, old, upgraded);
+    if (step.spec === specs[0] && step.programs.includes("arctic-agent"))
+      await changeDevices(cluster, checks, old, step.spec);
   }
-  await phone?.disconnect();
-  if (expectEnrolled !== undefined)
-    await checks.need("a person's file and lease from the release still work", expectEnrolled);
+  await phone.disconnect();
+  await checks.need("a person's file and lease from the release still work", expectEnrolled);
 
   await checks.need("the connections that were open during the upgrades lost no byte", () => held.expectWhole());
-  if (networks !== undefined)
-    await checks.need("UDP and ping went on, the closed port stayed closed, and nothing was in the clear", () =>
-      networks.end(),
-    );
-  for (const spec of specs.filter(({ name }) => name !== "beta" || networks !== undefined))
+  await checks.need("UDP and ping went on, the closed port stayed closed, and nothing was in the clear", () =>
+    networks.end(),
+  );
+  for (const spec of specs)
     await checks.need(`the kernel of ${spec.name} has no old chain, and is as after a first start`, () =>
       expectFresh(cluster, spec),
     );
-}
-
-function isAtLeast(release: string, wanted: string): boolean {
-  const { version } = JSON.parse(readFileSync(join(release, "packages/agent/package.json"), "utf8"));
-  return version.localeCompare(wanted, "en", { numeric: true }) >= 0;
-}
-
-function wholeHost(spec: Host): Step {
-  return { spec, programs: PROGRAMS, name: `${spec.name} is upgraded` };
 }
 
 /** The first host begins with its data plane, as the package does. The others begin with their agents. */
@@ -133,7 +108,7 @@ function programByProgram(spec: Host, at: number): Step[] {
   const mixed = early === "arctic-agent" ? "a new agent and the old data plane" : "a new data plane and the old agent";
   return [
     { spec, programs: [early], name: `${spec.name} has ${mixed}` },
-    { ...wholeHost(spec), programs: [late] },
+    { spec, programs: [late], name: `${spec.name} is upgraded` },
   ];
 }
 
@@ -143,47 +118,32 @@ async function upgrade(cluster: Cluster, { spec, programs, name }: Step): Promis
   const when = `opened before "${name}"`;
   for (const server of [ADDRESSES.server, ADDRESSES.serverSecond])
     await held.open(`client to ${server}, ${when}`, "client", server, HELD_EACH);
-  await networks?.hold(held, when);
+  await networks.hold(held, when);
   await stop(cluster, spec, programs);
   await start(cluster, spec, programs);
-  await networks?.expectWorking();
-  if (phone !== undefined) await expectPhoneWorking(phone);
+  await networks.expectWorking();
+  await expectPhoneWorking(phone);
   await expectWorking(cluster, spec);
   held.expectOpen();
 }
 
-/**
- * Opens a port through an old agent with the old CLI. Closes the port with the new CLI, through a new
- * agent if there is one.
- */
-function changeRule(cluster: Cluster, checks: Checks, networks: Networks, old: Host, upgraded?: Host) {
-  const { world, arctic, held } = cluster;
+/** Opens a port through an old agent with the old CLI. Closes it with the new CLI through a new agent, if there is one. */
+function changeRule({ world, arctic, held, networks }: Cluster, checks: Checks, old: Host, upgraded?: Host) {
   const closer = upgraded === undefined ? `old ${old.name}` : `new ${upgraded.name}`;
   return checks.need(`a rule opens a port at old ${old.name}, and closes it at ${closer}`, async () => {
     await networks.switchPort(arctic, old.address, "open");
-    await networks.switchPort(arcticOn(world, "backbone"), (upgraded ?? old).address, "closed");
+    await networks.switchPort(upgraded ? arcticOn(world, "backbone") : arctic, (upgraded ?? old).address, "closed");
     await networks.expectWorking();
     held.expectOpen();
     return undefined;
   });
 }
 
-async function changeDevices(
-  cluster: Cluster,
-  checks: Checks,
-  old: Host,
-  upgraded: Host,
-  release: string,
-): Promise<void> {
+async function changeDevices(cluster: Cluster, checks: Checks, old: Host, upgraded: Host): Promise<void> {
   const mixed = { ...cluster, old, upgraded };
   await checks.need(`a device at ${upgraded.name} reaches old ${old.name} as its rule allows`, () =>
-    expectDeviceBesideRelease(mixed, isAtLeast(release, "0.6")),
+    expectDeviceBesideRelease(mixed),
   );
-  if (!isAtLeast(release, "0.6"))
-    await checks.need(`old ${old.name} refuses an enrolled device, and the status names it`, () =>
-      expectEnrolmentBesideRelease(mixed),
-    );
-  if (cluster.phone === undefined) return;
   const title = `old ${old.name} enforces deletions at ${upgraded.name}, and the old CLI creates a device and a rule again`;
   await checks.need(title, () => expectDeletionsBesideRelease(mixed));
 }
