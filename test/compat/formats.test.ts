@@ -5,6 +5,7 @@
 
 import { readFileSync } from "node:fs";
 import type { Rule } from "@arctic/client";
+import { successorOf } from "@arctic/controlplane";
 import { base64urlFromBytes } from "@arctic/core";
 import { defineKind, openNode } from "@arctic/host";
 import { clientOf, startTestAgent } from "@arctic/testkit/agents/agents.ts";
@@ -106,6 +107,36 @@ it.each([1, 2])("an agent opens the sign-in secrets of version %i, with a killed
   expect(store.renewals.size).toBe(Object.keys(renewals).length);
   for (const [id, { signedInAt, renewedAt }] of store.renewals)
     expect(signedInAt).toBe(renewals[id].signedInAt ?? renewedAt);
+});
+
+/** Starts an agent on a sample's state, without a data plane. */
+async function agentOn(sample: string) {
+  const { at, json } = open(sample);
+  const { now, operator, ...expected } = json("expected.json");
+  travelTo(now);
+  const agent = await startTestAgent(at("roots.json"), { stateDir: at("state"), allowLoopbackPeers: false });
+  onTestFinished(agent.remove);
+  return { client: clientOf(agent, operator), expected };
+}
+
+it("an agent opens the state of 0.4, whose records have no basis and name a successor only in a sentence", async () => {
+  const { client, expected } = await agentOn("cluster-0.4");
+  expect((await client.allNetworks()).map(({ name }) => name)).toEqual(["office"]);
+  expect((await client.allDevices()).map(({ name }) => name)).toEqual(["kept", "rekeyed"]);
+  expect((await client.allRevokedKeys()).map(({ public_key }) => public_key).sort()).toEqual(expected.revoked_keys);
+  expect(successorOf(expected.replaced, await client.allPeers())).toBe(expected.successor);
+});
+
+it("an agent opens the suspensions of 0.7: one that a 0.6 CLI has ended, and one with a stand-in", async () => {
+  const { client } = await agentOn("suspensions-0.7");
+  const devices = await client.allDevices();
+  expect(devices).toMatchObject([{ name: "phone", is_expired: false }]);
+  expect(devices[0]?.suspension).toBeUndefined();
+});
+
+it("a cluster that 0.2 has founded requires no approvals", async () => {
+  const { client } = await agentOn("agent-4");
+  expect(await client.getAccess()).toMatchObject({ requires_approval: false });
 });
 
 it("an agent opens the state of 0.5, with its revoked keys, device files and failover", async () => {
