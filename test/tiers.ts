@@ -53,7 +53,7 @@ export const PROJECTS: readonly Project[] = [
   {
     name: "integration",
     workload: "waiting",
-    include: ["packages/*/test/integration/**/*.test.ts", "test/compat/*.test.ts"],
+    include: ["packages/*/test/integration/**/*.test.ts", "test/{released,stored}/*.test.ts"],
     exclude: [MANY_NODES],
   },
   { name: "system", workload: "waiting", include: SYSTEM_TESTS },

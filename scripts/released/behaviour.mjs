@@ -34,7 +34,7 @@ await main(async () => {
   const { testResults, numPassedTests } = readJson(join(FOLDER, "results.json"));
   if (numPassedTests === 0) throw new Failure(`No test of ${commit} has passed. See ${FOLDER}/results.json.`);
   const failures = new Map(testResults.flatMap(failuresIn));
-  const corrections = readJson(join(root, "test/compat/released/corrections.json"))[commit] ?? {};
+  const corrections = readJson(join(root, "test/released/corrections.json"))[commit] ?? {};
   const starts = Object.keys(corrections);
   const unlisted = [...failures].filter(([name]) => !starts.some((start) => name.startsWith(start)));
   const unused = starts.filter((start) => ![...failures.keys()].some((name) => name.startsWith(start)));

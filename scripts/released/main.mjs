@@ -5,7 +5,7 @@ import { Failure, main } from "../support/progress.mjs";
 import { breakingChanges } from "./breaking-changes.mjs";
 import { surfaceOf } from "./surface.mjs";
 
-const RECORDS = join(root, "test/compat/released");
+const RECORDS = join(root, "test/released");
 const FILE_MARK = "//// ";
 
 /**

@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 
 const rows = Object.entries(OPERATIONS) as [OperationName, Operation][];
 /**
- * The upgrade routes are open only on hosts that are waiting for the upgrade. `test/compat/upgrade.test.ts` covers
+ * The upgrade routes are open only on hosts that are waiting for the upgrade. `test/stored/upgrade.test.ts` covers
  * those routes.
  */
 const guarded = rows.filter(
