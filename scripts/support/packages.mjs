@@ -13,7 +13,6 @@ const packages = [
   { name: "dataplane", on: ["core"] },
   { name: "client", on: ["core"] },
   { name: "controlplane", on: ["core", "client", "dataplane"] },
-  { name: "planner", on: ["client", "controlplane"] },
   { name: "dashboard", on: ["client", "controlplane"] },
   { name: "agent", on: ["core", "client", "dataplane", "controlplane", "dashboard"] },
   { name: "cli", on: ["core", "client", "controlplane"] },
