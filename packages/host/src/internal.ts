@@ -15,7 +15,6 @@ export {
   optionsOf,
   type SchemaOf,
 } from "./collections/schema.ts";
-export type { HideableMethod } from "./compat/old-devices.ts";
 export type { HostMethods, HostOptions, HostWarning, InviteOptions } from "./device/contract.ts";
 export type { Device } from "./device/device.ts";
 export { openDevice } from "./device/open-device.ts";

@@ -24,7 +24,7 @@ export type JoinFailure =
   | "clock"
   /** The invite, or the member that created it, was removed. */
   | "withdrawn"
-  /** A member answered, but gave no reason. Members before 0.5 give none. */
+  /** The members have forgotten the invite, or give no reason. */
   | "refused";
 
 /**

@@ -10,7 +10,7 @@ export interface Stamp {
   readonly era: number;
   /** The device's time in milliseconds. It orders the changes within an era. */
   readonly at: number;
-  /** Greater than all counts that the device knew, and at least the era. Devices before 0.3 order by this alone. */
+  /** Greater than all counts that the device knew, and at least the era. */
   readonly count: number;
 }
 

@@ -9,7 +9,7 @@ import {
   type SignedRecord,
   versionAt,
 } from "@arctic/core";
-import { rankOfOldRecord } from "../compat/old-devices.ts";
+import { rankOfCountOnly } from "../stored/count-only-item.ts";
 import { compareStamps, type Stamp } from "./change.ts";
 
 /**
@@ -70,7 +70,7 @@ export function stampOf({ body }: LiveRecord): Stamp {
  * highest stamp, regardless of which was signed last, so a restored device cannot undo changes that it has forgotten.
  */
 export function rankOf(record: LiveRecord): Stamp {
-  return rankOfOldRecord(record) ?? stampOf(record);
+  return rankOfCountOnly(record) ?? stampOf(record);
 }
 
 export function compareRanks(a: LiveRecord, b: LiveRecord): number {

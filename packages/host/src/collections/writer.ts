@@ -1,6 +1,5 @@
 import type { JsonObject, JsonValue, LiveRecord } from "@arctic/core";
 import { HostError } from "../base/host-error.ts";
-import { ENVELOPE_BYTES } from "../compat/old-devices.ts";
 import { compareStamps, type Stamp, stampAfter, winnerOf } from "./change.ts";
 import { itemIdOf, recordIdOf } from "./item-id.ts";
 import { bodyOf, isDeletion, kindNameOf, rankOf, valueIn } from "./item-record.ts";
@@ -25,6 +24,8 @@ export interface WriterHost {
 
 /** The signed bytes of a record besides its kind, id and body. */
 const HEAD_BYTES = 216;
+/** A record may be this much longer than `maxBytes`, for its head, id and stamp. */
+const ENVELOPE_BYTES = 1_000;
 
 /** Turns this device's changes of a collection into records, within the limits of its options. */
 export class Writer {

@@ -27,7 +27,7 @@ import type { EntryStore } from "../store/entry-store.ts";
 export interface RecordRules extends Pick<NodeOptions, "kinds" | "unknownKinds" | "writesAtOnce"> {
   /** Default: `createRecordsNode`. */
   readonly createNode?: ((options: NodeOptions) => ClusterNode) | undefined;
-  /** What the peer record announces, so that other nodes use only what all members can do. */
+  /** What the peer record announces. */
   readonly features?: readonly string[];
   /** True if every admin can remove every node. Otherwise a member can remove only those below it. */
   readonly areAdminsEqual?: boolean;

@@ -2,7 +2,6 @@
 import type { ClientId, Decider, LiveRecord, PeerId, SignedRecord } from "@arctic/core";
 import { checkpointIn, isPlainCredential, MOST_KEPT, signCheckpoint, signForgotten } from "@arctic/core/internal/fleet";
 import { clock } from "../base/clock.ts";
-import { FLEET_FEATURE, membersWithout } from "../compat/fleets.ts";
 import type { Device } from "../device/device.ts";
 import { deciderOf, isValid, type Signer, sharedKeysOf } from "../membership/keys.ts";
 
@@ -30,7 +29,7 @@ function checkpointBy(signer: Signer, self: PeerId): SignedRecord | undefined {
   if (decisions < FORGOTTEN_FROM || node.cluster.standing !== "member") return undefined;
   const by = deciderOf(signer, profile.member.clientId);
   const key = node.cluster.clients.key(by.operator.keyId);
-  if (key === undefined || !isValid(key) || membersWithout(FLEET_FEATURE, node, true).length > 0) return undefined;
+  if (key === undefined || !isValid(key)) return undefined;
   // No node knows all that the other holders of a shared key have signed, so it cannot list who remains.
   return sharedKeysOf(node).has(key.publicKey) ? listOfEnded(signer, by, self) : listOfRemaining(signer, by);
 }

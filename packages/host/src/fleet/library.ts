@@ -7,7 +7,6 @@ import { clock, POLL_MS, sleep, within } from "../base/clock.ts";
 import type { Terms } from "../base/host-error.ts";
 import { HostError, type JoinFailure } from "../base/host-error.ts";
 import { inSlices } from "../base/slices.ts";
-import { EXPIRY_FEATURE, FLEET_FEATURE, SHARED_FEATURE, STORE_FEATURE } from "../compat/fleets.ts";
 import { awaitAdmission } from "../device/admission.ts";
 import type { HostOptions, HostWarning } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
@@ -23,9 +22,10 @@ import type { EntryStore } from "../store/entry-store.ts";
 import type { SeedAnswer } from "../transport/question.ts";
 import { CatchUp } from "./catch-up.ts";
 import type { FleetOptions } from "./contract.ts";
+import { FEATURES, HAS_STORE } from "./features.ts";
 import { movedProfile } from "./move.ts";
 import { betterInvites, invitesOf, isOfFirstSecret, openInvites, STORED_INVITES, sealInvite } from "./rotation.ts";
-import { holdsSecret, inviteOfSecret, isFoundedBySecret, isSecret, SECRET_RULE } from "./secret.ts";
+import { holdsSecret, inviteOfSecret, isSecret, SECRET_RULE } from "./secret.ts";
 import { SeedSearch, seedsFrom } from "./seeds.ts";
 import { sharedInviteFrom, sharedProfile } from "./shared-invites.ts";
 
@@ -59,7 +59,7 @@ export class FleetLibrary implements Library {
     const { ephemeral, store, equalAdmins = true } = options;
     const seeds = seedsFrom(options.seeds);
     if (typeof equalAdmins !== "boolean") throw new HostError("option_invalid", "equalAdmins: pass true or false");
-    const features = [FLEET_FEATURE, SHARED_FEATURE, EXPIRY_FEATURE, ...(store === undefined ? [] : [STORE_FEATURE])];
+    const features = store === undefined ? FEATURES : [...FEATURES, HAS_STORE];
     this.terms = terms;
     this.rules = { ...rules, features, areAdminsEqual: equalAdmins };
     this.search = new SeedSearch(seeds, platform);
@@ -127,7 +127,7 @@ export class FleetLibrary implements Library {
 
   async joiningFor(store: EntryStore): Promise<Joining | undefined> {
     const { invite: text, ephemeral, connection } = this.#options;
-    const secrets = this.#secretsFor(store);
+    const secrets = secretsFrom(this.#options);
     const startedAt = clock.elapsedMs();
     this.#secrets = secrets;
     const isAnswered = secrets.length > 0 && (await this.#findInvites(store));
@@ -153,25 +153,6 @@ export class FleetLibrary implements Library {
         return this.search.hasSeeds || connection !== undefined ? awaitOthers(device, crypto, waitMs) : undefined;
       },
     };
-  }
-
-  /** A program may pass its whole configuration, with a secret that is not meant for Arctic. Throws HostError. */
-  #secretsFor(store: EntryStore): string[] {
-    const { secret, invite, seeds, ephemeral } = this.#options;
-    if (secret === undefined) return [];
-    // The earlier secret may come from a variable that is not always set.
-    const secrets = [secret].flat().filter((one, at) => at === 0 || one);
-    const stored = storedProfile(store);
-    const isFleet = seeds !== undefined || ephemeral !== undefined;
-    let complaint: string | undefined;
-    if (secrets.length === 0 || !secrets.every(isSecret)) complaint = `secret: ${SECRET_RULE}`;
-    else if (invite !== undefined) complaint = "secret and invite: pass only one of them";
-    else if (!isFleet && stored && !isFoundedBySecret(stored.cluster))
-      complaint = "secret: the store belongs to a cluster without a secret";
-    else return [...new Set(secrets.map((one) => one.trim()))];
-    if (isFleet) throw new HostError("option_invalid", complaint);
-    this.#warn({ code: "option_unknown", message: `${complaint}. The option secret has no effect` });
-    return [];
   }
 
   /** Chooses the cluster: that of the store, or of a seed, or of the secrets alone. Resolves to whether a seed has answered. */
@@ -210,6 +191,16 @@ export class FleetLibrary implements Library {
     }
     return answer !== undefined;
   }
+}
+
+/** Throws HostError. */
+function secretsFrom({ secret, invite }: Options): string[] {
+  if (secret === undefined) return [];
+  // The earlier secret may come from a variable that is not always set.
+  const secrets = [secret].flat().filter((one, at) => at === 0 || one);
+  if (secrets.length === 0 || !secrets.every(isSecret)) throw new HostError("option_invalid", `secret: ${SECRET_RULE}`);
+  if (invite !== undefined) throw new HostError("option_invalid", "secret and invite: pass only one of them");
+  return [...new Set(secrets.map((one) => one.trim()))];
 }
 
 /** A fleet that has lost its memory refuses an admission by a withdrawn secret, so a lasting node admits itself again. */

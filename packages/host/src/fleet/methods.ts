@@ -1,6 +1,4 @@
 import { founderOf } from "@arctic/core";
-import { HostError } from "../base/host-error.ts";
-import { FLEET_FEATURE, membersWithout } from "../compat/fleets.ts";
 import { joinError } from "../device/admission.ts";
 import type { HostMethods } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
@@ -11,6 +9,7 @@ import { textOfInvite } from "../membership/invite.ts";
 import { deciderOf, isValid, sharedKeysOf } from "../membership/keys.ts";
 import { hasOtherMembers } from "./catch-up.ts";
 import type { FleetMethods, SharedInviteOptions } from "./contract.ts";
+import { refuseIfOutdated } from "./features.ts";
 import type { FleetLibrary } from "./library.ts";
 import { remove } from "./removal.ts";
 import { termsFrom, textOfSharedInvite } from "./shared-invites.ts";
@@ -73,12 +72,7 @@ function warnOfUndelivered(device: Device): void {
 function invite(device: Device, options: SharedInviteOptions): string {
   const signer = device.signer();
   const terms = termsFrom(options, signer.now);
-  const [old] = terms === undefined ? [] : membersWithout(FLEET_FEATURE, device.node, false);
-  if (old !== undefined)
-    throw new HostError(
-      "option_invalid",
-      `the node ${old} cannot enforce uses and expiresInMs: upgrade @arctic/host there, or remove that node`,
-    );
+  if (terms !== undefined) refuseIfOutdated(device.node);
   const content = device.issue(invitationBy(signer, options.as ?? "member", terms));
   const text = terms === undefined ? textOfInvite(content) : textOfSharedInvite(content);
   if (text.length > LONG_INVITE)

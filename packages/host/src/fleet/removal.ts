@@ -1,13 +1,13 @@
 /** Removes nodes, members and invites from a cluster that forgets its former members. */
 
 import { founderOf, isId } from "@arctic/core";
-import { membersWithout, STORE_FEATURE } from "../compat/fleets.ts";
 import type { Device } from "../device/device.ts";
 import { isGreeted } from "../device/engine.ts";
 import { removalBy } from "../membership/decisions.ts";
 import type { Invite } from "../membership/invite.ts";
 import { inviteFrom } from "../membership/invite.ts";
 import { sharedKeysOf } from "../membership/keys.ts";
+import { featuresOf, HAS_STORE } from "./features.ts";
 import { listAgainst } from "./forgetting.ts";
 import { keyOfSecret } from "./secret.ts";
 import { sharedInviteFrom, withdrawalBy } from "./shared-invites.ts";
@@ -48,10 +48,11 @@ function mayBeForgotten({ node, id: self }: Device, id: string): boolean {
 
 /** A secret founds its cluster again after all replicas have stopped. */
 function warnUnlessStored(device: Device): void {
-  const withoutStore: readonly string[] = membersWithout(STORE_FEATURE, device.node, true);
+  const { node } = device;
   // Other nodes' reports of a member may be outdated. Only a linked member has confirmed the removal.
-  const holders = device.linked().filter((peer) => isId("peer", peer) && device.node.peers.isMember(peer));
-  if (device.hasStore || holders.some((peer) => !withoutStore.includes(peer))) return;
+  const isStoring = (peer: string) =>
+    isId("peer", peer) && node.peers.isMember(peer) && featuresOf(node, peer)?.includes(HAS_STORE);
+  if (device.hasStore || device.linked().some(isStoring)) return;
   device.warnings.warn(
     "removal_not_stored",
     "no connected node has a store, so this removal may end if all nodes stop at once: give one replica a store, or repeat the removal at each start",

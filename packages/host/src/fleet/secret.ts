@@ -1,6 +1,5 @@
 /** A fleet's secret. Everything that founds a cluster follows from it, so every node founds the same cluster. */
 
-import type { ClusterId } from "@arctic/core";
 import {
   base64urlFromBytes,
   type Crypto,
@@ -39,8 +38,6 @@ export const SECRET_RULE = `it must be a text of at least ${SHORTEST} random cha
 export function holdsSecret({ member, invite }: Profile): boolean {
   return member.secret === invite && mintedAt(member.clientId) === FOUNDED_AT;
 }
-
-export const isFoundedBySecret = (cluster: ClusterId): boolean => mintedAt(founderOf(cluster)) === FOUNDED_AT;
 
 /** Returns a function that draws the next bytes from a secret. */
 function drawsFrom(crypto: Crypto, text: string): (length: number) => Uint8Array {

@@ -5,7 +5,6 @@ import { deletionCheckpointKind, serialOf, signDeletionCheckpoint } from "@arcti
 import { clock } from "../base/clock.ts";
 import { HostError } from "../base/host-error.ts";
 import { compareRanks, isDeletion, stampOf } from "../collections/item-record.ts";
-import { EXPIRY_FEATURE, membersWithout } from "../compat/fleets.ts";
 import type { Device } from "../device/device.ts";
 import { deciderOf, isAdmin } from "../membership/keys.ts";
 
@@ -57,8 +56,7 @@ export class Deletions {
     try {
       // Leave the turn in which the records are applied.
       await this.#wait(0);
-      const isPossible = membersWithout(EXPIRY_FEATURE, device.node, true).length === 0;
-      if (isPossible && isAdmin(device.node, device.profile.member.clientId)) await this.#expireOld();
+      if (isAdmin(device.node, device.profile.member.clientId)) await this.#expireOld();
     } catch (error) {
       // The node has stopped, or can no longer write. Another admin then does this work.
       if (!(error instanceof HostError)) throw error;

@@ -11,7 +11,6 @@ import { openDevice } from "../device/open-device.ts";
 import { checkedOptions } from "../device/options.ts";
 import type { Platform } from "../device/platform.ts";
 import { SYNCED_WITHIN_MS } from "../device/synced.ts";
-import { warnerOf } from "../device/warnings.ts";
 import { forgetterOf } from "../fleet/forgetting.ts";
 import { FleetLibrary } from "../fleet/library.ts";
 import { fleetMethods, warnOfRefusals } from "../fleet/methods.ts";
@@ -120,22 +119,11 @@ export async function openNodeOn<K extends Kinds, Listen, S extends SharedSchema
   } as HostNode<K, S>;
 }
 
-/** A program may pass its whole configuration, in which `shared` means something else. Throws HostError. */
-function sharedFrom({
-  shared,
-  kinds,
-  onWarning,
-}: NodeOptions<Kinds, unknown, SharedSchemas>): [string, StandardSchemaV1][] {
-  const given = Object.entries(typeof shared === "object" ? (shared ?? {}) : {});
-  const entries = given.filter(([, schema]) => "~standard" in Object(schema));
-  if (shared && (typeof shared !== "object" || entries.length < given.length)) {
-    const ignored = given.filter((entry) => !entries.includes(entry)).map(([name]) => `shared.${name}`);
-    const subject = entries.length > 0 ? ignored.join(", ") : "shared";
-    warnerOf(
-      TERMS,
-      onWarning,
-    )({ code: "option_unknown", message: `${subject} has no effect: pass an object of schemas` });
-  }
+/** Throws HostError. */
+function sharedFrom({ shared, kinds }: NodeOptions<Kinds, unknown, SharedSchemas>): [string, StandardSchemaV1][] {
+  const entries = Object.entries(shared || {});
+  if ((shared && typeof shared !== "object") || !entries.every(([, schema]) => "~standard" in Object(schema)))
+    throw new HostError("option_invalid", "shared: pass an object of schemas");
   for (const [name, schema] of entries) {
     checkCollection(name, { schema });
     if (Object.hasOwn(RESERVED, name) || Object.hasOwn(kinds, name) || name === "leave")

@@ -14,8 +14,8 @@ import { type CollectionHost, openCollection } from "../collections/collection.t
 import { recordIdOf } from "../collections/item-id.ts";
 import { compareRanks, isDeletion, isShared, kindNameOf, valueIn } from "../collections/item-record.ts";
 import { type Entry, hasValue } from "../collections/items.ts";
-import { membersWithout, SHARED_FEATURE } from "../compat/fleets.ts";
 import type { Device } from "../device/device.ts";
+import { refuseIfOutdated } from "../fleet/features.ts";
 import { deciderOf, isAdmin, isValid } from "../membership/keys.ts";
 import type { SharedChange, SharedValues } from "./contract.ts";
 import { Deletions } from "./deletions.ts";
@@ -122,12 +122,7 @@ function hostOf(device: Device): CollectionHost {
     saved: () => device.writes.saved(),
     sign(kind, id, body) {
       device.engine.checkRunning();
-      const [old] = membersWithout(SHARED_FEATURE, device.node, false);
-      if (old !== undefined)
-        throw new HostError(
-          "write_refused",
-          `the node ${old} cannot keep shared values: upgrade @arctic/host there, or remove that node`,
-        );
+      refuseIfOutdated(device.node);
       const key = keyOf(operator.keyId);
       if (key === undefined || !isValid(key))
         throw new HostError(

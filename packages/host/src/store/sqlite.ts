@@ -5,7 +5,7 @@ import { crc32 } from "node:zlib";
 import { StoreError } from "@arctic/core/host";
 import { damagedError, HostError, reasonOf } from "../base/host-error.ts";
 import { inSlices } from "../base/slices.ts";
-import { hasChecksum, usesLog } from "../compat/old-store-file.ts";
+import { hasChecksum, usesLog } from "../stored/wal-file.ts";
 import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
 import { type Database, databaseOpener, inTransaction, inUseError, isBusy, isDamaged } from "./database.ts";
 import { lockFile } from "./file-lock.ts";

@@ -4,7 +4,6 @@ import { networkInterfaces } from "node:os";
 import type { Duplex } from "node:stream";
 import { clock } from "../base/clock.ts";
 import { HostError, type Terms } from "../base/host-error.ts";
-import { guessCluster } from "../compat/old-nodes.ts";
 import { announcedFormOf } from "./address.ts";
 import { type Acceptor, type Listener, pipeOf, type SocketLike } from "./pipe.ts";
 import type { SeedAnswer } from "./question.ts";
@@ -163,9 +162,10 @@ function createRouter(server: Server): Router {
     }
     const routeByCluster = new Map([...routes].map((route) => [route.acceptor.cluster, route]));
     const query = new URLSearchParams(request.url?.replace(/^[^?]*/, ""));
-    const cluster = query.getAll("cluster").at(-1) ?? guessCluster([...routeByCluster.keys()]);
+    const [first] = routes;
+    // A proxy may drop the query, which a server with one cluster does not need.
+    const cluster = query.getAll("cluster").at(-1) ?? (routes.size === 1 ? first?.acceptor.cluster : undefined) ?? "";
     if (cluster.startsWith(QUESTION_PREFIX)) {
-      const [first] = routes;
       const acceptors = [...routes].map(({ acceptor }) => acceptor);
       const is_member = routeByCluster.has(cluster.slice(QUESTION_PREFIX.length));
       const sealed = acceptors.flatMap(({ sealedInvites = [] }) => sealedInvites);

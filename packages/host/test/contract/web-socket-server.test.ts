@@ -112,10 +112,8 @@ describe("a node on the application's own HTTP server", () => {
     expect(accepted).toEqual(["clu_3", "clu_2"]);
     await expect(connectWebSocket(address, "clu_4")).rejects.toThrow(address);
     await expect(listen({ server })).rejects.toMatchObject({ code: "option_invalid" });
-
-    // A 0.4 node does not name a cluster, and retries until it reaches its own.
-    accepted.length = 0;
-    while (new Set(accepted).size < 2) await once(new WebSocket(`ws://${address}/`, SUBPROTOCOL), "open");
+    await once(upgrade(address, SUBPROTOCOL).resume(), "close");
+    expect(accepted).toHaveLength(2);
   });
 
   it("hears of another cluster only once it has long been the server's only cluster, and not from a search", async () => {

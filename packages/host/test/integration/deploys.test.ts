@@ -90,15 +90,9 @@ test("a device with a store teaches a restarted fleet its own admission, the rem
   expect(sold.things.list()).toEqual([]);
 });
 
-test("warnings name a missing secret, a foreign option and a removal that no store holds", async () => {
+test("warnings name a missing secret and a removal that no store holds", async () => {
   const admin = await start({ secret: createSecret() });
   expect((await start({ secret: undefined, seeds: admin.address })).warnings).toEqual(["secret_missing"]);
-  for (const options of [
-    { secret: "for cookies" },
-    { shared: true },
-    { secret: createSecret(), invite: admin.invite() },
-  ])
-    expect((await start(options)).warnings).toEqual(["option_unknown"]);
   const { id } = await start({ invite: admin.invite({ uses: 2 }) });
   await admin.remove(id);
   await admin.remove(id);
@@ -236,4 +230,25 @@ test("old deletions expire, and no value returns, even if an earlier secret has 
   await second.flags.batch(Array.from({ length: 13_000 }, (_, at) => ({ type: "delete", id: `${at}` }) as const));
   await vi.waitFor(() => expect(second.core.node.registry.size).toBeLessThan(12_000), { timeout: 60_000 });
   expect(second.flags.list()).toEqual([]);
+});
+
+test("shared values and invites with terms are refused while an outdated member runs", async () => {
+  const secret = createSecret();
+  const admin = await start({ secret });
+  const outdated = await start({ secret, seeds: admin.address });
+  await outdated.synced();
+  const { body } = outdated.core.node.registry.get("peer", outdated.id as never, outdated.id) as { body: object };
+  outdated.core.feed({
+    type: "write",
+    kind: "peer",
+    id: outdated.id,
+    body: { ...body, features: ["fleets", "shared"] },
+  });
+  await outdated.synced();
+  const refusal = { code: "write_refused", message: expect.stringContaining(outdated.id) };
+  await expect(admin.flags.put("switch", "on")).rejects.toMatchObject(refusal);
+  expect(() => admin.invite({ uses: 2 })).toThrow(outdated.id);
+  await outdated.close();
+  await expect.poll(() => admin.peers().filter(({ isAlive }) => isAlive)).toHaveLength(1);
+  await admin.flags.put("switch", "on");
 });

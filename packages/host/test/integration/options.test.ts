@@ -25,6 +25,10 @@ describe("an option", () => {
     [{ listen: { address: `ws://example.com/${"a".repeat(250)}` } }, "is too long"],
     [{ connection: "ws://user:password@127.0.0.1/" }, "connection: "],
     [{ onWarning: "log" }, "onWarning: pass"],
+    [{ secret: "for cookies" }, "secret: "],
+    [{ secret: "s".repeat(43), invite: "text" }, "secret and invite: pass only one"],
+    [{ shared: true }, "shared: pass"],
+    [{ shared: { flags: {} } }, "shared: pass"],
   ])("is refused by name: %j", async (wrong, message) => {
     await expect(openNode({ kinds: {}, ...wrong } as never)).rejects.toMatchObject({
       code: "option_invalid",

@@ -41,10 +41,4 @@ describe("the winner among changes", () => {
       }),
     );
   });
-
-  it("is the one with the highest count if version 0.2 wrote it", () => {
-    const first = change("anna", 100);
-    const old = { count: 101, at: 101, era: 101, device: "ben", version: 1 };
-    expect(winnerOf([first, old])).toBe(old);
-  });
 });

@@ -1,7 +1,6 @@
 /** Builds the object that `openTeam` returns, with its members and a property for each collection. */
 
 import type { KindDefinition, LiveRecord } from "@arctic/core";
-import type { HideableMethod } from "@arctic/host/internal";
 import {
   type CollectionHost,
   type Collections,
@@ -69,8 +68,8 @@ function allKindsOf(collections: Collections): readonly KindDefinition[] {
   });
 }
 
-/** The names that a collection cannot use. */
-const METHODS: Readonly<Record<Exclude<keyof TeamMethods, HideableMethod>, true>> = {
+/** The names that a collection cannot use. A collection may hide `backup`, because stores can have items under that name. */
+const METHODS: Readonly<Record<Exclude<keyof TeamMethods, "backup">, true>> = {
   me: true,
   device: true,
   invite: true,

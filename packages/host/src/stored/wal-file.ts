@@ -1,8 +1,8 @@
-/** Recognises the SQLite files of 0.2, which use a write-ahead log and store no checksum. */
+/** Recognises version 1 of the SQLite file, which uses a write-ahead log and stores no checksum. */
 import * as fs from "node:fs";
 
 /**
- * False for a 0.2 file. A file in WAL mode counts as a 0.2 file even if it has a sum, because its conversion was
+ * False for version 1. A file in WAL mode counts as version 1 even if it has a sum, because its conversion was
  * interrupted.
  * @param query returns the first value of a query's result
  */
