@@ -53,7 +53,7 @@ function slowChecks() {
       message: "imports between folders (dependency-cruiser)",
       find: tool("dependency-cruiser/bin/dependency-cruiser.mjs", "packages", "--config"),
     },
-    { message: "exports, commands, flags and routes of each release", find: program("scripts/released/main.mjs") },
+    { message: "the names and programs of the last release's manual", find: program("scripts/released/main.mjs") },
     {
       message: "the benchmarks' figures are this version's",
       find: program("bench/summary/generate.ts", "--check"),

@@ -4,7 +4,7 @@ import { root } from "./pinned-node.mjs";
 import { step } from "./progress.mjs";
 import { runOrFail } from "./run.mjs";
 
-export const LAST_RELEASE = "f4f74415";
+export const LAST_RELEASE = "82648dde";
 
 /**
  * Takes `--from COMMIT` out of the arguments, and builds that commit, or the last release, below build/releases once.
