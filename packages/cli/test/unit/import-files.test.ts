@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { deviceFieldsFrom } from "../../src/devices/flags.ts";
 import { readDeviceList } from "../../src/import/device-list.ts";
 import { isServerFile, readServerFile } from "../../src/import/server-file.ts";
 
@@ -101,16 +102,52 @@ describe("a list of devices", () => {
     "group\tname\na,b\tanna\n\tben\n",
     '# new\n"Name" | "Group"\n anna | a,b\n"ben"|""',
   ])("reads %j", (text) => {
-    expect(readDeviceList(text).map(({ name, flags }) => [name, flags])).toEqual([
+    expect(readDeviceList(text).rows.map(({ name, flags }) => [name, flags])).toEqual([
       ["anna", { group: ["a,b"] }],
       ["ben", {}],
     ]);
   });
 
-  test.each(["anna\nben", "New laptops\n\nanna\n\nben,\n", "Staff\nName\nanna\nben"])(
-    "reads the names in %j",
+  test.each([
+    "anna\nben",
+    "Anna\nBen",
+    "ANNA\n\nBEN\n\n",
+    "New laptops\n\nanna\n\nben,\n",
+    "Staff\nName\nanna\nben",
+    "Staff\n\nName\nAnna\nBen",
+    'name,note\nanna,"two\nlines"\nben',
+    'name\nanna\n# carl, "the new one"\nben',
+  ])("reads the names in %j", (text) => {
+    expect(readDeviceList(text).rows.map(({ name }) => name)).toEqual(["anna", "ben"]);
+  });
+
+  test("reads addresses and dates as spreadsheets write them, unless day and month can be confused", () => {
+    const fieldsOf = (cells: string) =>
+      deviceFieldsFrom(readDeviceList(`name;address;expires\na;${cells}`).rows[0]?.flags ?? {}, []);
+    for (const date of ["31/03/2097", "31.3.2097", "3/31/2097"])
+      expect(fieldsOf(`10.213.0.9/32;${date}`)).toEqual(fieldsOf("10.213.0.9;2097-03-31"));
+    expect(fieldsOf(";04/04/2097")).toEqual(fieldsOf(";2097-04-04"));
+    for (const date of ["01/02/2097", "1/11/2097", "31/03/97"])
+      expect(() => fieldsOf(`;${date}`)).toThrow("write the year first");
+    expect(() => fieldsOf(";31/02/2097")).toThrow("not a valid date");
+    expect(() => fieldsOf("10.213.0.9/24;")).toThrow("--address");
+  });
+
+  test("says which lines it skips, and that a first line is a device", () => {
+    expect(readDeviceList("name\nanna\n\nben").notes).toEqual([]);
+    expect(readDeviceList("New laptops\n\nanna\n#N/A\nben").notes).toEqual([
+      expect.stringMatching(/Skipped.*line 1.*line 4/),
+      expect.stringContaining("a device too: anna"),
+    ]);
+  });
+
+  test.each(["User\nAnna", "username\nanna", "Geräte\nAnna", "Column1\nPC1", "Kollege\nanna", "Berlin\n\nAnna\nBen"])(
+    "asks whether %j begins with a heading, and obeys either answer",
     (text) => {
-      expect(readDeviceList(text).map(({ name }) => name)).toEqual(["anna", "ben"]);
+      expect(() => readDeviceList(text)).toThrow(/line 1: ".*" may be a heading or a device/);
+      const rows = text.split(/\n+/).length;
+      expect(readDeviceList(text.replace(/.*/, "name")).rows).toHaveLength(rows - 1);
+      expect(readDeviceList(`name\n${text.replace("ä", "ae")}`).rows).toHaveLength(rows);
     },
   );
 
@@ -118,7 +155,16 @@ describe("a list of devices", () => {
     ["anna\n\nAnna", "line 3: anna is also in line 1"],
     ["anna\nBen Öz", "line 2: the device's name is not a name"],
     ["name,expirse\nanna,30d", 'line 1: the column "expirse"'],
-    ["anna,staff", "line 1: a cell has no heading"],
+    ["anna,staff", "line 1: no column has the heading name"],
+    ["User;Team\nanna;staff", "line 1: no column has the heading name"],
+    ["name,group\nanna,a,b", "line 2: a cell has no heading"],
+    ["anna\nben\ndevice\ncarl", "line 1: the row may be a title or a device"],
+    ["Anna\nName\nOtto", "line 1: the row may be a title or a device"],
+    ["Anna,staff\nName,Group\notto,staff", "line 1: the row may be a title or a device"],
+    ["name,group\nanna,staff\nName,Group\nben,staff", "line 3: the row repeats the headings"],
+    ["note,name\n#12,anna\n,ben", "line 2: the row may be a comment or a device"],
+    ['name,note\nanna,"new\nben,\ncarl,13"', "line 2: a quoted cell continues to line 4"],
+    ["name\nanna\nTotal", "line 3: total may be a sum or a device"],
     ['name\nanna\n\n"ben\ncarl', "line 4: a quotation mark"],
     ["name\n", "no devices"],
     ["a\n".repeat(5_001), "more than 5000"],

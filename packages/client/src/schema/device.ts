@@ -81,6 +81,10 @@ const deviceTunnelSchema = z.object({
 });
 export type DeviceTunnel = z.infer<typeof deviceTunnelSchema>;
 
+/** WireGuard's files write a device's address with `/32`. */
+const readDeviceAddress: typeof readHost = (given) =>
+  readHost(typeof given === "string" ? given.replace(/\/32\s*$/, "") : given);
+
 const key = z.string().regex(/^[\w-]{43}$/, "is not a key in base64url");
 
 /** The content of an issued WireGuard file, without its private key. */
@@ -157,7 +161,7 @@ export const deviceInputSchema = z.strictObject({
   peer_id: peerId,
   public_key: wireguardKey,
   /** Default: the device's current address, or else a free address from the device range. */
-  address: readBy(readHost, z.ipv4("is not an IPv4 address")).optional(),
+  address: readBy(readDeviceAddress, z.ipv4("is not an IPv4 address")).optional(),
   /** The LAN behind the device. */
   network: ipv4Network.optional(),
   /** Further networks behind the device. */

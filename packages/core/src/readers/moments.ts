@@ -86,6 +86,9 @@ const DATES = [
   /^(?<year>\d{4})[./-](?<month>\d\d?)[./-](?<day>\d\d?)(?!\d)/,
   /^(?<day>\d\d?)\.?[ -](?<month>[a-z]{3,9})\.?[ -](?<year>\d{4})(?!\d)/,
   /^(?<month>[a-z]{3,9})\.? (?<day>\d\d?),? (?<year>\d{4})(?!\d)/,
+  // A number above 12 is the day, and two equal numbers have one reading.
+  /^(?<day>1[3-9]|[23]\d)[./-](?<month>\d\d?)[./-](?<year>\d{4})(?!\d)/,
+  /^(?<month>\d\d?)[./-](?<day>1[3-9]|[23]\d|\k<month>)[./-](?<year>\d{4})(?!\d)/,
 ];
 
 /** Respells a leading date such as `2027/3/31` or `31 march 2027` as `2027-03-31`. */

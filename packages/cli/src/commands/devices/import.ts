@@ -16,7 +16,7 @@ import { readText } from "../../host/files.ts";
 import { confirm } from "../../host/prompt.ts";
 import type { PendingFile } from "../../import/device-files.ts";
 import { completeFiles, pendingFileOf, saveKeys } from "../../import/device-files.ts";
-import type { DeviceRow } from "../../import/device-list.ts";
+import type { DeviceList, DeviceRow } from "../../import/device-list.ts";
 import { readDeviceList } from "../../import/device-list.ts";
 import { failureAt } from "../../import/failure-at.ts";
 import { oldAccessLines } from "../../import/old-access.ts";
@@ -72,7 +72,8 @@ export default class DevicesImport extends PolicyCommand {
     const session = await this.connect(flags);
     const peers = await session.client.allPeers();
     const gateway = given.peer === undefined ? targetOf(session, flags, peers) : pickPeer(peers, given.peer);
-    if (Array.isArray(source)) return this.#importList(session.client, source, gateway, peers, flags);
+    if (source !== undefined && "rows" in source)
+      return this.#importList(session.client, source, gateway, peers, flags);
     try {
       const client = await directClient(session, flags, gateway);
       if (source !== undefined) return await this.#importServer(client, source, gateway, flags);
@@ -130,7 +131,7 @@ export default class DevicesImport extends PolicyCommand {
 
   async #importList(
     client: Client,
-    rows: readonly DeviceRow[],
+    { rows, notes: listNotes }: DeviceList,
     gateway: Peer,
     peers: readonly Peer[],
     flags: Given,
@@ -148,7 +149,8 @@ export default class DevicesImport extends PolicyCommand {
       return [{ type: "device", name, value, if_new: true, reinstate }];
     });
     const kept = rows.flatMap(({ name }) => (existing.has(name) ? name : []));
-    const notes = kept.length > 0 ? [`Skipped, because they already exist: ${shortNames(kept)}.`] : [];
+    const notes = [...listNotes];
+    if (kept.length > 0) notes.push(`Skipped, because they already exist: ${shortNames(kept)}.`);
     if (!(await this.#mayImport(client, changes, notes, flags))) return;
 
     saveKeys(files);
