@@ -85,10 +85,10 @@ module.exports = {
     },
     {
       name: "core-depends-on-little",
-      comment: "Core may use noble, stablelib and ulid, nothing else.",
+      comment: "Core may use noble, stablelib, ulid and @exodus/bytes, nothing else.",
       severity: "error",
       from: { path: "^packages/core/src" },
-      to: { path: "node_modules/(?!@noble/|@stablelib/|ulid/)" },
+      to: { path: "node_modules/(?!@noble/|@stablelib/|ulid/|@exodus/bytes/)" },
     },
     {
       name: "noble-only-in-crypto",

@@ -57,6 +57,11 @@ describe("restricted APIs", () => {
     },
   );
 
+  // The declarations of @exodus/bytes load Node's types, so the compiler accepts these names in core.
+  it("core uses none of Node's globals", () => {
+    expect(filesUsing("core", /\b(Buffer|setImmediate|queueMicrotask|fetch\(|console\.|performance\.)/)).toEqual([]);
+  });
+
   it("the control plane generates no keys, and only its queries wait for the answers of their caller", () => {
     expect(filesUsing("controlplane", /randomBytes|\bBuffer\b/)).toEqual([]);
     expect(filesUsing("controlplane", /\b(async |Promise\b)/).filter((path) => !path.includes("/queries/"))).toEqual(

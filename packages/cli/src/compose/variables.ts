@@ -38,7 +38,10 @@ export function escapeVariables(text: string): string {
   return text.replaceAll("${", () => "$${");
 }
 
-/** Reads `NAME=value` lines. Skips empty lines and comments (#). */
+/**
+ * Reads `NAME=value` lines. Skips empty lines and comments (#). `util.parseEnv` would cut a value at `#`, and drop a
+ * malformed line without an error.
+ */
 export function readEnvFile(path: string): Variables {
   const lines = readText(path, "the variables file").split("\n");
   return Object.fromEntries(

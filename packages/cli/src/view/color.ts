@@ -1,17 +1,16 @@
+import { styleText } from "node:util";
 import { environmentOf } from "../host/environment.ts";
 
 export type Color = "green" | "yellow" | "red";
 /** Wraps the text in the escape codes for a color. */
 export type Paint = (color: Color | undefined, text: string) => string;
 
-const CODES: Readonly<Record<Color, number>> = { green: 32, yellow: 33, red: 31 };
-
 export const unpainted: Paint = (_color, text) => text;
 
 /** Adds colors on a terminal, unless NO_COLOR is set or the configuration turns them off. */
 export function paintFor(stream: { readonly isTTY?: boolean }, preference: "auto" | "never" | undefined): Paint {
   if (stream.isTTY !== true || preference === "never" || !environmentOf().isColorWanted) return unpainted;
-  return (color, text) => (color === undefined ? text : `\u001b[${CODES[color]}m${text}\u001b[0m`);
+  return (color, text) => (color === undefined ? text : styleText(color, text, { validateStream: false }));
 }
 
 /** The color for the state of a peer, a service or a license. */

@@ -37,7 +37,7 @@ services:
     transport_type: kcp
     routes: [${Array.from({ length: routes }, (_, at) => `{ dest_cidr: 10.80.${at}.0/24 }`).join(", ")}]
 `;
-  writeFileSync(at("cluster.yaml"), text.replaceAll("\n", "\r\n"), "utf16le");
+  writeFileSync(at("cluster.yaml"), `\ufeff${text.replaceAll("\n", "\r\n")}`, "utf16le");
   return at("cluster.yaml");
 }
 

@@ -105,7 +105,7 @@ test("it runs commands that call no agent", async () => {
 test("a terminal gets colors, unless NO_COLOR or the configuration turns them off", async () => {
   body = { peers: [samplePeer("alpha")] };
   const list = `${ARCTIC} peers list --url ${url}`;
-  expect(await onTerminal(list)).toContain("\u001b[32mconnected\u001b[0m");
+  expect(await onTerminal(list)).toContain("\u001b[32mconnected\u001b[39m");
   expect(await onTerminal(`NO_COLOR=1 ${list}`)).not.toContain("\u001b");
   await arctic("config", "set", "color", "never");
   expect(await onTerminal(list)).not.toContain("\u001b");

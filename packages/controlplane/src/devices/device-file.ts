@@ -1,6 +1,7 @@
 import type { DeviceWithTunnel } from "@arctic/client/schema";
 import { bytesFromBase64url } from "@arctic/core";
 import { DEFAULT_DEVICE_MTU } from "@arctic/core/access";
+import { toBase64 } from "@exodus/bytes/base64.js";
 
 /** Keepalives hold an idle device's NAT mapping open, so that servers can still reach the device. */
 const KEEPALIVE_S = 25;
@@ -8,10 +9,8 @@ const KEEPALIVE_S = 25;
 /** wg-quick and NetworkManager name the interface after the file, and Linux allows 15 characters. */
 const INTERFACE_NAME = /^[\w=+.-]{1,15}$/;
 
-const base64 = (bytes: Uint8Array = new Uint8Array()): string => btoa(String.fromCharCode(...bytes));
-
 /** Formats a key as WireGuard's tools do. */
-export const wireguardKeyText = (key: string): string => base64(bytesFromBase64url(key));
+export const wireguardKeyText = (key: string): string => toBase64(bytesFromBase64url(key) ?? new Uint8Array());
 
 /** Returns the device's file for wg-quick(8), or `undefined` if its gateway serves no devices. */
 export function deviceFile(

@@ -1,18 +1,16 @@
 /** Decodes text files that people save with any editor. */
 
+import { legacyHookDecode } from "@exodus/bytes/encoding-lite.js";
 import { accepted, type Reading, refused } from "./reader.ts";
 
-// Every JavaScript runtime has this class. It is declared here because core compiles without ambient types.
-declare const TextDecoder: new (label: string) => { decode(bytes: Uint8Array): string };
-
 /**
- * Decodes UTF-8 or UTF-16, with or without a byte order mark (YAML 1.2 section 5.2). All line ends become `\n`. Bytes of
- * another encoding become U+FFFD: they do no harm in a comment, and the caller refuses them in a value.
+ * Decodes UTF-8, or UTF-16 with a byte order mark (https://encoding.spec.whatwg.org/#decode). All line ends become `\n`.
+ * Bytes of another encoding become U+FFFD: they do no harm in a comment, and the caller refuses them in a value.
  */
 export function textFromFile(bytes: Uint8Array): Reading<string> {
-  const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
+  const text = legacyHookDecode(bytes);
   return text.includes("\0")
-    ? refused("is not text in UTF-8 or UTF-16")
+    ? refused("is not text in UTF-8, or in UTF-16 with a byte order mark: save it as UTF-8")
     : accepted(text.replace(/\r{0,2}\n|\r/g, "\n"));
 }
 
@@ -26,9 +24,4 @@ export function withPlainSpaces(text: string): string {
     const isInsideValue = /[^\n:,[{-]/.test(text.charAt(at - 1)) && /[^\n#\]}]/.test(text.charAt(at + spaces.length));
     return isInsideValue ? spaces : spaces.replace(/\p{Cf}/gu, "").replace(/./g, " ");
   });
-}
-
-function encodingOf([first, second]: Uint8Array): string {
-  if (first === 0 || (first === 0xfe && second === 0xff)) return "utf-16be";
-  return second === 0 || (first === 0xff && second === 0xfe) ? "utf-16le" : "utf-8";
 }

@@ -239,11 +239,17 @@ it("a file has the same text in each encoding and with each line end", () => {
   const line = fc.string({ unit: fc.constantFrom(..."a :#ü東😀") }).map((text) => `a${text}`);
   fc.assert(
     fc.property(fc.array(line, { minLength: 2 }), fc.constantFrom("\n", "\r\n", "\r"), (lines, end) => {
-      for (const text of [lines.join(end), `\ufeff${lines.join(end)}`])
-        for (const bytes of [Buffer.from(text), Buffer.from(text, "utf16le"), Buffer.from(text, "utf16le").swap16()])
-          expect(textFromFile(bytes)).toEqual({ ok: true, value: lines.join("\n") });
+      const marked = `\ufeff${lines.join(end)}`;
+      const utf16 = [Buffer.from(marked, "utf16le"), Buffer.from(marked, "utf16le").swap16()];
+      for (const bytes of [Buffer.from(lines.join(end)), Buffer.from(marked), ...utf16])
+        expect(textFromFile(bytes)).toEqual({ ok: true, value: lines.join("\n") });
     }),
   );
+});
+
+it("UTF-16 without a byte order mark is refused", () => {
+  for (const bytes of [Buffer.from("a: 1\n", "utf16le"), Buffer.from("a: 1\n", "utf16le").swap16()])
+    expect(textFromFile(bytes)).toMatchObject({ problem: expect.stringContaining("byte order mark") });
 });
 
 it("no-break spaces become ordinary ones, except between two words", () => {

@@ -11,6 +11,7 @@ const LIBRARIES = [
   "@noble/curves",
   "@noble/ed25519",
   "@noble/hashes",
+  "@exodus/bytes",
   "@stablelib/chacha20poly1305",
   "@standard-schema/spec",
   "ulid",

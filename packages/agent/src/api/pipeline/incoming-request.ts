@@ -163,9 +163,13 @@ export function parseParts(route: Route, incoming: IncomingRequest, bytes: Uint8
   return { params, query, body: checked("body", operation.body, bytes.length === 0 ? {} : jsonFrom(bytes)) };
 }
 
+export function isJsonType(contentType: string): boolean {
+  return /^application\/json\s*(;|$)/i.test(contentType);
+}
+
 /** Throws Refusal if the content type is not JSON. */
 export function checkJson(contentType: string): void {
-  if (/^application\/json\s*(;|$)/i.test(contentType)) return;
+  if (isJsonType(contentType)) return;
   throw new Refusal("INVALID_REQUEST", "the body has to be JSON: send Content-Type: application/json");
 }
 
@@ -181,7 +185,10 @@ function checked(where: string, schema: z.ZodType, value: unknown): unknown {
  */
 const STRING_OR_POINT_ZERO = /("[^"\\]*(?:\\.[^"\\]*)*"?)|(?<=\d)\.0(?![\deE])/gs;
 
-/** Parses strict JSON, which may have a byte order mark and numbers such as `100.0`. Throws Refusal. */
+/**
+ * Parses strict JSON, which may have a byte order mark and numbers such as `100.0`. `JSON.parse` would read `1.000` as 1,
+ * and drop the first of two equal keys. Throws Refusal.
+ */
 export function jsonFrom(bytes: Uint8Array): unknown {
   try {
     return parseJson(new TextDecoder("utf-8", { fatal: true }).decode(bytes).replace(STRING_OR_POINT_ZERO, "$1"));

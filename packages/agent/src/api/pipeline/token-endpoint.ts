@@ -7,7 +7,7 @@ import { signIn } from "../access/sign-in.ts";
 import { TOKEN_TTL_SECONDS, type TokenVerifier } from "../access/token.ts";
 import { type Answer, jsonAnswer, type RequestHeaders } from "../http/message.ts";
 import type { ApiContext } from "../resources/context.ts";
-import { jsonFrom } from "./incoming-request.ts";
+import { isJsonType, jsonFrom } from "./incoming-request.ts";
 
 /**
  * Implements the client credentials grant (RFC 6749 sections 4.4 and 5), with credentials in the form or in Basic
@@ -21,12 +21,12 @@ export async function answerTokenRequest(
   tokens: TokenVerifier,
 ): Promise<Answer> {
   const form = parametersIn(request.headers, request.body);
-  if (form === undefined)
+  if (!form?.has("grant_type"))
     return refusal(
       400,
       "invalid_request",
       "INVALID_REQUEST",
-      "the body has to be application/x-www-form-urlencoded, or a JSON object of strings",
+      "the body has to have grant_type, in a form (application/x-www-form-urlencoded), or in an object of strings with Content-Type: application/json",
     );
   if (hasRepeats(form)) return refusal(400, "invalid_request", "INVALID_REQUEST", "a parameter is given twice");
   if (form.get("grant_type") !== "client_credentials") {
@@ -65,11 +65,9 @@ export async function answerTokenRequest(
   );
 }
 
-/** Returns `undefined` if the body is neither a form nor JSON. `curl -d` labels JSON as a form, so the first character decides. */
+/** Reads a form, unless the content type is JSON. Returns `undefined` if the JSON is not an object of strings. */
 function parametersIn(headers: RequestHeaders, body: Uint8Array): URLSearchParams | undefined {
-  if (/^multipart\//i.test(headers.get("content-type") ?? "")) return undefined;
-  const text = new TextDecoder().decode(body).trim();
-  if (!/^[{[]/.test(text)) return new URLSearchParams(text);
+  if (!isJsonType(headers.get("content-type") ?? "")) return new URLSearchParams(new TextDecoder().decode(body).trim());
   try {
     const entries = Object.entries(jsonParameters.parse(jsonFrom(body)));
     return new URLSearchParams(

@@ -60,8 +60,9 @@ describe("the API with ordinary HTTP clients and proxies", () => {
 
   it("takes a token request as JSON, and says what it takes if the body is something else", async () => {
     const body = JSON.stringify({ ...tokenRequest(), scope: ["peers.read"] });
-    for (const type of ["application/json", "application/x-www-form-urlencoded"])
-      expect((await postToken(body, { "content-type": type })).body.scope).toBe("urn:tillered:arctic:peers.read");
+    expect((await postToken(body)).body.scope).toBe("urn:tillered:arctic:peers.read");
+    const mislabelled = await postToken(body, { "content-type": "application/x-www-form-urlencoded" });
+    expect(mislabelled.body.error_description).toContain("Content-Type: application/json");
     expect((await postToken(JSON.stringify({ ...tokenRequest(), client_secret: "sec_x" }))).body.error).toBe(
       "invalid_client",
     );
