@@ -12,5 +12,6 @@ export function withUsualNames(argv: readonly string[]): string[] {
   if (SINGULAR.includes(topic)) words[at] = `${topic}s`;
   if (topic === "rule" || topic === "rules") words[at] = "access";
   if (words[at] === "access" && (argv[at + 1] === "add" || argv[at + 1] === "create")) words[at + 1] = "allow";
+  if (words[at] === "credentials" && argv[at + 1] === "revoke") words[at + 1] = "delete";
   return words;
 }
