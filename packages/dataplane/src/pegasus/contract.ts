@@ -35,8 +35,6 @@ export interface PegasusPeer {
   readonly isResting?: boolean;
   /** Whether the path is not metered, and has no traffic. */
   readonly isIdle?: boolean;
-  /** The peer's number in packet marks. */
-  readonly index?: number;
   /** The loopback port to which the tunnel sends this peer's packets if UDP does not reach it. */
   readonly packetPort?: number;
   /** The UDP port of the peer's tunnel. */

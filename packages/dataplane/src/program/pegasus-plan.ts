@@ -80,9 +80,9 @@ export function pegasusPlanFrom(
   };
 }
 
-function allocatedTo(peerId: string, allocations: Allocations): Pick<PegasusPeer, "index" | "packetPort"> {
+function allocatedTo(peerId: string, allocations: Allocations): Pick<PegasusPeer, "packetPort"> {
   const peerIndex = allocations.peers.taken[peerId];
-  return peerIndex === undefined ? {} : { index: peerIndex, packetPort: packetPort(peerIndex) };
+  return peerIndex === undefined ? {} : { packetPort: packetPort(peerIndex) };
 }
 
 function withCapturePort(leg: Leg, capturePort: number | undefined): Leg {

@@ -64,7 +64,7 @@ const isUpWithin = (links: PeerLinks, waitMs: number) =>
 
 /** Sends a preface with a plain TLS client, and returns the reply and the open socket. */
 async function sendPreface(port: number, { privateKey: key, certificate: cert }: TlsIdentity, preface: Preface) {
-  const options = { key, cert, ALPNProtocols: [...PROTOCOLS.link], rejectUnauthorized: false };
+  const options = { key, cert, ALPNProtocols: [PROTOCOLS.link], rejectUnauthorized: false };
   const socket = tls.connect({ port, host: "127.0.0.1", ...options });
   cleanUps.push(() => socket.destroy());
   socket.on("error", () => {});
@@ -116,7 +116,7 @@ describe("links", () => {
     ["P-384", "secp384r1"],
   ])("to a peer that knows the groups %s agree on a key by %s", async (ecdhCurve, name) => {
     const { privateKey: key, certificate: cert, tlsFingerprint: fingerprint } = identities.dialled;
-    const server = tls.createServer({ key, cert, ecdhCurve, ALPNProtocols: [...PROTOCOLS.link] });
+    const server = tls.createServer({ key, cert, ecdhCurve, ALPNProtocols: [PROTOCOLS.link] });
     cleanUps.push(() => server.close());
     await once(server.listen(0, "127.0.0.1"), "listening");
     const checked = vi.spyOn(tls.TLSSocket.prototype, "getPeerX509Certificate");
@@ -155,14 +155,18 @@ describe("links", () => {
       {
         key: identities.stranger.privateKey,
         cert: identities.stranger.certificate,
-        ALPNProtocols: [...PROTOCOLS.link],
+        ALPNProtocols: [PROTOCOLS.link],
       },
     ],
-    ["no certificate", { ALPNProtocols: [...PROTOCOLS.link] }],
+    ["no certificate", { ALPNProtocols: [PROTOCOLS.link] }],
     ["no ALPN protocol", { key: identities.dialler.privateKey, cert: identities.dialler.certificate }],
     [
       "another ALPN protocol",
       { key: identities.dialler.privateKey, cert: identities.dialler.certificate, ALPNProtocols: ["h2"] },
+    ],
+    [
+      "another version of the link protocol",
+      { key: identities.dialler.privateKey, cert: identities.dialler.certificate, ALPNProtocols: ["arctic-pegasus/5"] },
     ],
     [
       "TLS 1.2",
@@ -170,7 +174,7 @@ describe("links", () => {
         key: identities.dialler.privateKey,
         cert: identities.dialler.certificate,
         maxVersion: "TLSv1.2",
-        ALPNProtocols: [...PROTOCOLS.link],
+        ALPNProtocols: [PROTOCOLS.link],
       },
     ],
   ])("close without sending a byte to a client with %s", async (_, options) => {
@@ -185,7 +189,7 @@ describe("links", () => {
     const { privateKey: key, certificate: cert } = identities.dialler;
     const preface = encodePreface({ sessionId: "00".repeat(16), worker: 0, channel: 0, isResumed: false, received: 0 });
     const says = Buffer.concat([preface, encodeSegmentHeader(0, 0, 17), encodeFin(5, 0)]);
-    const { isTls } = await bareClient(port, { key, cert, ALPNProtocols: [...PROTOCOLS.link] }, says);
+    const { isTls } = await bareClient(port, { key, cert, ALPNProtocols: [PROTOCOLS.link] }, says);
     expect(isTls).toBe(true);
     expect(server.links.size).toBe(0);
   });

@@ -191,7 +191,7 @@ class PendingConnection {
           this.#fail("link_lost", found.mayReturnSoon);
           return;
         }
-        const isTest = found.capabilities?.testsHandshakes === true && this.#mayBeAbandoned;
+        const isTest = this.#mayBeAbandoned;
         exit.pending = new PendingFlow(
           found.open(isTest ? { ...request, isHandshakeOnly: true } : request),
           () => ifCurrent(() => this.#answer(service)),

@@ -3,7 +3,6 @@ import type { IpAddress } from "../../base/addresses/cidr.ts";
 import { forbiddenKindOf, isLoopback } from "../../base/addresses/forbidden-addresses.ts";
 import { decide, type Verdict } from "../../plan/contract/decide.ts";
 import { atOtherSites, atThisSite, RouteTable } from "../../plan/contract/route-table.ts";
-import { PEER_MASK, peerMark } from "../../plan/desired/mark.ts";
 import type { PegasusPlan, PegasusService } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
 import type { Endpoint, OpenRequest } from "../frames/frame.ts";
@@ -25,7 +24,6 @@ export class EntryRoutes {
   readonly services: readonly PegasusService[];
   readonly #options: EntryRoutesOptions;
   readonly #table: RouteTable;
-  readonly #peers: PegasusPlan["peers"];
   readonly #host: ReturnType<typeof factsOf>;
   readonly #servicesById: ReadonlyMap<string, PegasusService>;
   readonly #servicesByPort = new Map<number, PegasusService>();
@@ -33,7 +31,6 @@ export class EntryRoutes {
   constructor(plan: PegasusPlan, options: EntryRoutesOptions) {
     this.#options = options;
     this.#table = new RouteTable(plan);
-    this.#peers = plan.peers;
     this.#host = factsOf(plan);
     this.services = this.#table.legsBy("entry");
     this.#servicesById = new Map(this.services.map((service) => [service.serviceId, service]));
@@ -77,11 +74,6 @@ export class EntryRoutes {
   /** Returns the address of a request's client at this site. */
   clientOf(service: PegasusService, { source }: OpenRequest): IpAddress {
     return this.#table.mappingLegs.has(service) ? atThisSite(this.#table, source.address) : source.address;
-  }
-
-  /** The peer that a captured packet's mark leads to. */
-  peerOfMark(mark: number): string | undefined {
-    return this.#peers.find(({ index }) => index !== undefined && peerMark(index) === (mark & PEER_MASK))?.peerId;
   }
 
   /** Whether a flow that opened under an earlier plan may continue. */

@@ -24,7 +24,6 @@ import { Splice } from "../splice/splice.ts";
 import { CaptureServers } from "./capture-server.ts";
 import { ConnectFirst, type NoLink } from "./connect-first.ts";
 import { EntryRoutes, type EntryRoutesOptions } from "./entry-routes.ts";
-import { signalProxyOnly } from "./excess-signals.ts";
 import { Failover } from "./failover.ts";
 import { FTP_PORT } from "./ftp.ts";
 import { renewEvidence, revokeEvidence } from "./kernel-signals.ts";
@@ -188,17 +187,10 @@ export class Entry {
     }
   }
 
-  /**
-   * Handles a SYN that the kernel has diverted into the tunnel. An old exit drops such a SYN, so make the kernel refuse
-   * the retransmission.
-   */
-  #takeExcessSample({ mark, bytes }: LoggedPacket): void {
+  /** Reports the client of a SYN that the kernel has diverted into the tunnel. */
+  #takeExcessSample({ bytes }: LoggedPacket): void {
     const packet = readFirstPacket(bytes);
-    if (packet === undefined) return;
-    this.#options.shares.report(packet.source.address, "rate");
-    const peerId = this.#routes.peerOfMark(mark);
-    const session = peerId === undefined ? undefined : this.#options.linksOf(peerId)?.session;
-    if (session?.capabilities?.acceptsTunnelledTcp === false) signalProxyOnly(packet.source.address, mark);
+    if (packet !== undefined) this.#options.shares.report(packet.source.address, "rate");
   }
 
   #roomAt({ peerId }: PegasusService): RoomAtPeer {

@@ -10,7 +10,7 @@ export function probeFlow(links: PeerLinks | undefined, request: OpenRequest, li
   return new Promise((resolve) => {
     links.whenUp(limitMs, (mux) => {
       if (mux === undefined) return resolve({ type: "no_link", reason: links.lastError ?? "no answer yet" });
-      const flow = mux.open(mux.capabilities?.testsHandshakes ? { ...request, isHandshakeOnly: true } : request);
+      const flow = mux.open({ ...request, isHandshakeOnly: true });
       const end = (outcome: ProbeOutcome) => {
         clearTimeout(timer);
         flow.reset("cancelled");

@@ -43,8 +43,8 @@ interface Sent extends PooledBuffer {
 }
 
 export class Channel {
-  /** The channel number in segment headers. Undefined in version 2, whose links carry the bytes without segments. */
-  number: number | undefined;
+  /** The channel number in segment headers. */
+  readonly #number: number;
   readonly #options: ChannelOptions;
   #decoder = new FrameDecoder();
   #link: ByteSink | undefined;
@@ -66,7 +66,8 @@ export class Channel {
   #cancelAck: (() => void) | undefined;
   #isClosed = false;
 
-  constructor(options: ChannelOptions) {
+  constructor(number: number, options: ChannelOptions) {
+    this.#number = number;
     this.#options = options;
   }
 
@@ -112,14 +113,14 @@ export class Channel {
 
   /**
    * Continues over another link, after the bytes that the other side has received.
-   * @throws ProtocolError if `received` is outside the possible range.
+   * @throws ProtocolError if `received` exceeds the bytes that were written.
    */
   join(link: ByteSink, received: number): void {
-    if (received < this.#acknowledged || received > this.#written)
-      throw new ProtocolError("it resumes a channel at an impossible offset");
+    if (received > this.#written) throw new ProtocolError("it resumes a channel at an impossible offset");
     this.leave("another link took its place");
-    this.#acknowledged = received;
-    this.#sent = received;
+    // Another link may have delivered more bytes since the other side reported `received`.
+    this.#acknowledged = Math.max(received, this.#acknowledged);
+    this.#sent = this.#acknowledged;
     this.#free();
     this.#next = 0;
     this.#link = link;
@@ -163,7 +164,7 @@ export class Channel {
    * @param offset the position of the chunk in the stream.
    * @throws ProtocolError
    */
-  receive(chunk: Buffer, offset = this.#received): void {
+  receive(chunk: Buffer, offset: number): void {
     const known = this.#received - offset;
     if (known >= chunk.length) return;
     if (known < 0) throw new ProtocolError("bytes of a channel are missing");
@@ -198,11 +199,8 @@ export class Channel {
   }
 
   #keep(pieces: readonly Buffer[], length: number): void {
-    const { number } = this;
-    const { bytes, giveBack } =
-      number === undefined
-        ? buffers.join(pieces, length)
-        : buffers.join([encodeSegmentHeader(number, this.#written, length), ...pieces], SEGMENT_HEADER_BYTES + length);
+    const header = encodeSegmentHeader(this.#number, this.#written, length);
+    const { bytes, giveBack } = buffers.join([header, ...pieces], SEGMENT_HEADER_BYTES + length);
     this.#written += length;
     this.#options.memory.addSent(memoryOf(bytes));
     this.#kept.push({ bytes, giveBack, end: this.#written });
@@ -254,9 +252,8 @@ export class Channel {
     if (link === undefined || this.#isSending || piece === undefined) return;
     this.#isSending = true;
     this.#next += 1;
-    const bytes = this.number === undefined ? piece.bytes.subarray(this.#sent - piece.end) : piece.bytes;
     this.#sent = piece.end;
-    link.write(bytes, () => {
+    link.write(piece.bytes, () => {
       if (this.#link !== link) return;
       this.#isSending = false;
       this.#free();
@@ -267,7 +264,7 @@ export class Channel {
 }
 
 /**
- * In version 3, a link carries segments: a header (channel u8, offset u48, length u24, big-endian) and that many bytes of the
+ * A link carries segments: a header (channel u8, offset u48, length u24, big-endian) and that many bytes of the
  * channel. So any link can carry any channel.
  */
 export const SEGMENT_HEADER_BYTES = 10;

@@ -37,7 +37,7 @@ const NEED_TOLERANCE = 0.25;
 
 export class CreditPool {
   readonly #options: CreditPoolOptions;
-  /** Undefined if the peer's version has no pool, and after the session's end. */
+  /** Undefined before {@link start}, and after the session's end. */
   #receiving: ReceiveWindow | undefined;
   readonly #sending = new SendWindow(0);
   /** The start window that this side last announced, and the start window that the peer last announced. */
@@ -59,13 +59,9 @@ export class CreditPool {
     this.#options = options;
   }
 
-  get isUsed(): boolean {
-    return this.#receiving !== undefined;
-  }
-
-  /** The initial windows of a flow that this side opens now. Undefined without a pool. */
-  get windows(): Windows | undefined {
-    return this.isUsed ? { fromOpener: this.#peerStartWindow, toOpener: this.#options.memory.startWindow } : undefined;
+  /** The initial windows of a flow that this side opens now. */
+  get windows(): Windows {
+    return { fromOpener: this.#peerStartWindow, toOpener: this.#options.memory.startWindow };
   }
 
   start(): void {
@@ -87,13 +83,11 @@ export class CreditPool {
 
   /** The bytes that one flow may send in its turn. */
   available(isBulk: boolean): number {
-    if (!this.isUsed) return Number.POSITIVE_INFINITY;
     const reserve = isBulk ? Math.min(RESERVE_BYTES, (this.#idleBytes ?? 0) >> 2) : 0;
     return Math.min(this.#peerStartWindow, Math.max(0, this.#sending.available - reserve));
   }
 
   spend(bytes: number): void {
-    if (!this.isUsed) return;
     this.#sending.spend(bytes);
     this.#spentLately += bytes;
   }

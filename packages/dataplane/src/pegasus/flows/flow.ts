@@ -38,7 +38,7 @@ export interface Flow<R extends FlowRequest = FlowRequest> {
   reportOverhead(bytes: number): void;
   /** The other gateway's last report on its client or server. */
   farEndpoint(): EndpointReport;
-  /** Tells the other gateway about this side's client or server. Before version 5 of the protocol, it does nothing. */
+  /** Tells the other gateway about this side's client or server. */
   reportEndpoint(report: EndpointReport): void;
   /**
    * Returns false while the other gateway is silent. Pings that gateway if its last sign of life is older than

@@ -1,5 +1,4 @@
-import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
-import { encodePadding, encodeReturn } from "../frames/frame.ts";
+import { encodePadding } from "../frames/frame.ts";
 import { type ByteSink, Channel, type ChannelOptions } from "./channel.ts";
 import type { Clock } from "./clock.ts";
 import type { ChannelRole, MuxChannel } from "./scheduler.ts";
@@ -17,8 +16,6 @@ export interface PeerLink extends ByteSink {
   readonly isIndirect?: boolean;
   /** The segments that the link has sent, and the retransmissions among them. */
   readonly segments: { readonly sent: number; readonly resent: number };
-  /** What the other side can do. */
-  readonly capabilities: LinkCapabilities;
   /** Whether the link has lost a packet in either direction. */
   readonly hasLostPackets?: boolean;
   readonly roundTripMs: number;
@@ -66,8 +63,6 @@ const WARM_UP = {
   unknown: { fromMs: 200, bytes: 512 * 1024 },
 } as const;
 const PADDING = encodePadding();
-/** A RETURN of zero bytes has no effect either. */
-const OLD_PADDING = encodeReturn(0);
 
 function warmUpBytes(baseRoundTripMs: number, productBytes: number): number {
   const { known, unknown } = WARM_UP;
@@ -97,7 +92,7 @@ export class Lane implements MuxChannel {
   constructor(number: number, options: ChannelOptions) {
     this.role = roleOf(number);
     this.#clock = options.clock;
-    this.channel = new Channel(options);
+    this.channel = new Channel(number, options);
   }
 
   /**
@@ -148,9 +143,8 @@ export class Lane implements MuxChannel {
   warmUp(): void {
     const room = Math.min(this.writeBytes, this.#warmAtBytes - this.channel.written);
     if (room <= 0 || !this.isReady) return;
-    const frame = this.link?.capabilities.followsPath === true ? PADDING : OLD_PADDING;
-    const bytes = Math.ceil(room / frame.length) * frame.length;
-    this.write([Buffer.alloc(bytes, frame)], bytes);
+    const bytes = Math.ceil(room / PADDING.length) * PADDING.length;
+    this.write([Buffer.alloc(bytes, PADDING)], bytes);
   }
 
   measure(): void {
@@ -171,15 +165,14 @@ export class Lane implements MuxChannel {
     this.baseRoundTripMs = Number.POSITIVE_INFINITY;
     this.measure();
     this.heardAt = this.#clock.nowMs();
-    this.#planWarmUp(link.capabilities);
-    // Another link may have delivered more bytes since the other side reported `received`.
-    this.channel.join(link, link.capabilities.hasSegments ? Math.max(received, this.channel.acknowledged) : received);
+    this.#planWarmUp();
+    this.channel.join(link, received);
   }
 
-  #planWarmUp({ hasSegments, followsPath }: LinkCapabilities): void {
+  #planWarmUp(): void {
     const now = this.#clock.nowMs();
-    const isDue = this.role === "bulk" && hasSegments && now - this.#warmedAt >= TIMERS.warmUpEveryMs;
-    const bytes = isDue ? warmUpBytes(this.baseRoundTripMs, followsPath ? this.productBytes : 0) : 0;
+    const isDue = this.role === "bulk" && now - this.#warmedAt >= TIMERS.warmUpEveryMs;
+    const bytes = isDue ? warmUpBytes(this.baseRoundTripMs, this.productBytes) : 0;
     this.#warmAtBytes = this.channel.written + bytes;
     if (bytes > 0) this.#warmedAt = now;
   }

@@ -13,7 +13,7 @@ export const MAX_BUDGET_BYTES = 512 * 1024 * 1024;
 export class MemoryBudget {
   /** Callbacks to run when memory becomes available. A pool adds itself if it got less memory than it wanted. */
   readonly waiting = new Set<() => void>();
-  /** The number of sessions with a pool. */
+  /** The number of sessions whose pool has started. */
   pools = 0;
   readonly #halfBytes: number;
   #promisedBytes = 0;
@@ -42,11 +42,6 @@ export class MemoryBudget {
   /** If more bytes than this wait, all flows may get smaller windows or queues. */
   get shortAtBytes(): number {
     return this.#halfBytes / 2;
-  }
-
-  /** Whether peers without a pool have sent more than there is memory for. */
-  get isExceeded(): boolean {
-    return this.#receivedBytes > this.#halfBytes;
   }
 
   /** Whether so much is queued that flows must queue less. */

@@ -85,9 +85,9 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   #outOfOrderOverheadBytes = 0;
 
   /** @param isKnownToPeer whether the other side already knows the flow, because that side opened it. */
-  constructor(id: number, request: R, mux: FlowMux, isKnownToPeer: boolean, windows?: Windows) {
-    this.sendWindow = new SendWindow(isKnownToPeer ? windows?.toOpener : windows?.fromOpener);
-    this.receiveWindow = new ReceiveWindow(isKnownToPeer ? windows?.fromOpener : windows?.toOpener);
+  constructor(id: number, request: R, mux: FlowMux, isKnownToPeer: boolean, windows: Windows) {
+    this.sendWindow = new SendWindow(isKnownToPeer ? windows.toOpener : windows.fromOpener);
+    this.receiveWindow = new ReceiveWindow(isKnownToPeer ? windows.fromOpener : windows.toOpener);
     this.id = id;
     this.request = request;
     this.#mux = mux;
@@ -108,12 +108,12 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   }
 
   /** The memory that the received bytes hold. */
-  get bufferedBytes(): number {
+  get #bufferedBytes(): number {
     return this.receiveWindow.buffered + this.#handlerOverheadBytes + this.#outOfOrderOverheadBytes;
   }
 
   get waitingBytes(): number {
-    return this.#isReset ? 0 : this.bufferedBytes + this.#queue.heldBytes;
+    return this.#isReset ? 0 : this.#bufferedBytes + this.#queue.heldBytes;
   }
 
   /** Received bytes that wait for the reader, excluding out-of-order bytes. */
@@ -178,10 +178,6 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   /** The queue is empty and FIN must still be sent. */
   get isFinDue(): boolean {
     return this.#sending === "ending" && this.#queue.length === 0;
-  }
-
-  get isFinSent(): boolean {
-    return this.#sending === "ended";
   }
 
   get isBroken(): boolean {
@@ -377,7 +373,7 @@ export class MuxFlow<R extends FlowRequest = FlowRequest> implements Flow<R> {
   /** Drops the queued and the out-of-order data, and subtracts it from the mux's counts. */
   #drop(): void {
     this.#dropQueued();
-    this.#mux.buffered(-this.bufferedBytes);
+    this.#mux.buffered(-this.#bufferedBytes);
     this.#outOfOrder = undefined;
   }
 

@@ -1,7 +1,5 @@
 /** Multiplexes the proxied connections between two workers, with flow control for each of them. */
 
-import { resetAfterFin } from "../../compat/pegasus/late-reset.ts";
-import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import {
   type End,
   encodeAbort,
@@ -20,7 +18,6 @@ import {
   INITIAL_WINDOW_BYTES,
   type OpenRequest,
   ProtocolError,
-  type ResetCode,
 } from "../frames/frame.ts";
 import type { Clock } from "./clock.ts";
 import { CreditPool } from "./credit-pool.ts";
@@ -37,7 +34,7 @@ import { type MuxChannel, Scheduler } from "./scheduler.ts";
  * It ignores late frames of forgotten flows. A frame of a flow that was never opened is a {@link ProtocolError}.
  */
 
-export interface MuxOptions extends Clock {
+export interface MuxOptions extends Pick<Clock, "nowMs" | "defer"> {
   /** Round-trip time of the path to the other side; 0 if it is not known yet. */
   readonly roundTripMs: () => number;
   /** The rate of the paths to the other side. Default: unknown, which counts as infinite. */
@@ -85,7 +82,6 @@ export class Mux {
   #highestId = 0;
   #queuedBytes = 0;
   #bufferedBytes = 0;
-  #capabilities: LinkCapabilities | undefined;
   #isClosed = false;
 
   constructor(options: MuxOptions) {
@@ -116,11 +112,6 @@ export class Mux {
     return this.#queuedBytes;
   }
 
-  /** What the other side can do. Undefined before {@link begin}. */
-  get capabilities(): LinkCapabilities | undefined {
-    return this.#capabilities;
-  }
-
   add(channel: MuxChannel): void {
     this.#scheduler.add(channel);
   }
@@ -130,10 +121,9 @@ export class Mux {
     return this.#scheduler.takeMessageSenders();
   }
 
-  /** Adopts the other side's version of the protocol. Call it before the first flow. */
-  begin(capabilities: LinkCapabilities): void {
-    this.#capabilities = capabilities;
-    if (capabilities.poolsCredit) this.#pool.start();
+  /** Sets memory aside for the other side's data, and grants it as credit. Call it once, before the first flow. */
+  begin(): void {
+    this.#pool.start();
   }
 
   /**
@@ -145,9 +135,9 @@ export class Mux {
     );
   }
 
-  /** Reports a connection that was lost with an earlier session. Does nothing if the peer's version lacks ABORT. */
+  /** Reports a connection that was lost with an earlier session. */
   abort(request: OpenRequest): void {
-    if (this.#capabilities?.hasLivenessFrames) this.#scheduler.sendControl(encodeAbort(request));
+    this.#scheduler.sendControl(encodeAbort(request));
   }
 
   /** Returns the pool's unused credit to the other side. Call it every few seconds. */
@@ -157,7 +147,7 @@ export class Mux {
 
   /** Asks the other side for the windows that a path with this bandwidth-delay product needs. */
   announceNeed(productBytes: number): void {
-    if (this.#capabilities?.followsPath === true) this.#pool.announceNeed(productBytes);
+    this.#pool.announceNeed(productBytes);
   }
 
   /** Opens a flow. Its data may follow at once, up to its initial window. */
@@ -317,23 +307,15 @@ export class Mux {
   #holdIfStalled({ id, isReset, receiveWindow, unreadBytes }: MuxFlow): void {
     const { startWindow } = this.#options.memory;
     if (startWindow === INITIAL_WINDOW_BYTES || unreadBytes < startWindow) return;
-    if (isReset || receiveWindow.isHeld || !this.#pool.isUsed) return;
+    if (isReset || receiveWindow.isHeld) return;
     receiveWindow.isHeld = true;
     this.#scheduler.sendControl(encodeHold(id));
   }
 
   #announce(flow: MuxFlow, end: End): void {
-    const { after, onOpen } = this.#options;
-    if (this.#capabilities?.announcesEnds !== true) {
-      if (end === "reset") resetAfterFin(flow, after, () => this.#resetAtBothSides(flow, "cancelled"));
-    } else if (end === "reset") this.#scheduler.sendControl(encodeEnding(flow.id, end));
+    if (end === "reset") this.#scheduler.sendControl(encodeEnding(flow.id, end));
     // An ordinary end matters only to the flows that this side opens later.
-    else if (onOpen === undefined) this.#scheduler.sendWithNext(encodeEnding(flow.id, end));
-  }
-
-  #resetAtBothSides(flow: MuxFlow, code: ResetCode): void {
-    flow.receiveReset(code);
-    this.#flowMux.reset(flow, code);
+    else if (this.#options.onOpen === undefined) this.#scheduler.sendWithNext(encodeEnding(flow.id, end));
   }
 
   #add(flow: MuxFlow): void {
@@ -370,9 +352,7 @@ export class Mux {
           this.#scheduler.sendDelayed(encodeReset(flow.id, "cancelled"));
         else this.#scheduler.sendControl(encodeReset(flow.id, code));
       },
-      report: (flow, report) => {
-        if (this.#capabilities?.hasLivenessFrames) this.#scheduler.sendControl(encodeEndpoint(flow.id, report));
-      },
+      report: (flow, report) => this.#scheduler.sendControl(encodeEndpoint(flow.id, report)),
       checkPath: (nowMs, withinMs) => this.#options.checkPath?.(nowMs, withinMs) ?? true,
       isResting: () => this.#options.isResting?.() === true,
       queued: (bytes) => {
@@ -382,22 +362,10 @@ export class Mux {
       buffered: (bytes) => {
         this.#bufferedBytes += bytes;
         this.#options.memory.addReceived(bytes);
-        if (bytes > 0 && !this.#pool.isUsed && this.#options.memory.isExceeded) this.#resetLargestFlow();
       },
       nowMs,
       roundTripMs: () => this.#roundTripMs,
       isBacklogged: () => this.#options.memory.isBacklogged,
     };
-  }
-
-  /**
-   * Resets the flow with the most buffered data. Without a pool, nothing makes the other side wait, and stalled readers
-   * could use up the host's memory.
-   */
-  #resetLargestFlow(): void {
-    let largest: MuxFlow | undefined;
-    for (const flow of this.#flowsById.values())
-      if (!flow.isReset && flow.bufferedBytes > (largest?.bufferedBytes ?? 0)) largest = flow;
-    if (largest !== undefined) this.#resetAtBothSides(largest, "overloaded");
   }
 }

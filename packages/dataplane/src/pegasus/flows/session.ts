@@ -1,7 +1,6 @@
 /** Holds the flows and channels that two workers share, so that they outlast the links which carry them. */
 
 import { PATH_PROFILES, type PathProfile } from "../../base/path-profiles.ts";
-import type { LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import { type OpenRequest, ProtocolError } from "../frames/frame.ts";
 import { segmentReader } from "./channel.ts";
 import type { Clock } from "./clock.ts";
@@ -57,6 +56,7 @@ export class Session {
   #lostServiceIds: readonly string[] = [];
   #receivedAt = Number.NEGATIVE_INFINITY;
   #pingedAt = Number.NEGATIVE_INFINITY;
+  #hasBegun = false;
   #isClosed = false;
 
   constructor(options: SessionOptions) {
@@ -65,7 +65,6 @@ export class Session {
     this.mux = new Mux({
       ...options,
       defer: options.clock.defer,
-      after: options.clock.after,
       nowMs: options.clock.nowMs,
       roundTripMs: () => this.roundTripMs,
       bytesPerMs: () => this.#bytesPerMs,
@@ -108,11 +107,6 @@ export class Session {
     return this.#lanes.some(({ link }) => link !== undefined);
   }
 
-  /** What the other side can do. Undefined before the first link. */
-  get capabilities(): LinkCapabilities | undefined {
-    return this.mux.capabilities;
-  }
-
   /** Closes the channel's link, if it has one. Returns how many bytes have arrived: the next link continues there. */
   leave(at: number): number {
     const lane = this.#lane(at);
@@ -122,22 +116,20 @@ export class Session {
 
   /**
    * Connects a channel to a link. Returns the function that receives the link's bytes.
-   * @throws ProtocolError if `received` is outside the possible range.
+   * @throws ProtocolError if the other side cannot have received that many bytes.
    */
   join(at: number, link: PeerLink, received: number): Receiver {
-    const { hasSegments, usesSeveralUplinks } = this.capabilities ?? this.#begin(link.capabilities);
+    if (!this.#hasBegun) this.#begin();
     const lane = this.#lane(at);
     this.leave(at);
     this.#guarded(() => lane.join(link, received));
     this.#receivedAt = lane.heardAt;
     this.#cancelEnd?.();
     this.#cancelEnd = undefined;
-    if (at > 1 && lane.role === "bulk" && usesSeveralUplinks && this.#watchedFrom === undefined) this.#beginWatching();
+    if (at > 1 && lane.role === "bulk" && this.#watchedFrom === undefined) this.#beginWatching();
     this.#rearrange();
     this.#announceNeed();
-    const receive: Receiver = hasSegments
-      ? segmentReader((channel, offset, bytes) => this.#receiveSegment(lane, channel, offset, bytes))
-      : (chunk) => lane.channel.receive(chunk);
+    const receive = segmentReader((channel, offset, bytes) => this.#receiveSegment(lane, channel, offset, bytes));
     return (chunk) => {
       if (lane.link !== link) return;
       lane.heardAt = this.#options.clock.nowMs();
@@ -180,12 +172,11 @@ export class Session {
     return true;
   }
 
-  /** Adopts the capabilities of the first link for the whole session, and returns them. */
-  #begin(capabilities: LinkCapabilities): LinkCapabilities {
-    if (capabilities.hasSegments) for (const [at, { channel }] of this.#laneByNumber) channel.number = at;
-    this.mux.begin(capabilities);
-    if (capabilities.poolsCredit) this.#reviewCredit();
-    return capabilities;
+  /** Runs at the first link, so that a session with an absent peer holds no memory for credit. */
+  #begin(): void {
+    this.#hasBegun = true;
+    this.mux.begin();
+    this.#reviewCredit();
   }
 
   get #isResting(): boolean {
@@ -280,8 +271,7 @@ export class Session {
     const wanted = Math.floor(this.mux.takeMessageSenders() / SENDERS_PER_CHANNEL);
     const had = this.#lanes.filter(({ role }) => role === "messages").length;
     const channels = Math.min(wanted, MAX_CHANNELS - FIRST_MESSAGE_CHANNEL);
-    if (onCrowded === undefined || this.capabilities?.hasMessageChannels !== true || channels <= Math.max(1, had))
-      return;
+    if (onCrowded === undefined || channels <= Math.max(1, had)) return;
     if (this.#first.baseRoundTripMs >= SHORT_PATH_MS && this.#first.link?.hasLostPackets === true)
       clock.after(0, () => this.#isClosed || onCrowded(channels));
   }
@@ -328,7 +318,6 @@ export class Session {
       },
       onWaiting: () => this.#watchSoon(),
     });
-    if (this.capabilities?.hasSegments === true) lane.channel.number = at;
     if (this.#watchedFrom !== undefined) lane.channel.acknowledgeWithin(TIMERS.lineWatchMs);
     this.#laneByNumber.set(at, lane);
     this.#lanes = [...this.#lanes, lane];

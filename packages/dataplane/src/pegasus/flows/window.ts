@@ -17,7 +17,7 @@ export class SendWindow {
   /** Whether the receiver has asked to wait for its next CREDIT. */
   isHeld = false;
 
-  constructor(bytes = INITIAL_WINDOW_BYTES) {
+  constructor(bytes: number) {
     this.#available = bytes;
   }
 
@@ -57,7 +57,7 @@ export class ReceiveWindow {
   /** Whether the sender was asked to wait for the next CREDIT. */
   isHeld = false;
 
-  constructor(size = INITIAL_WINDOW_BYTES, granted = size) {
+  constructor(size: number, granted = size) {
     this.#size = size;
     this.#granted = granted;
   }

@@ -1,6 +1,5 @@
 import { buffers } from "../buffers/buffer-pool.ts";
 import {
-  ASKS_FOR_CHECKS,
   ENDPOINT_BYTES,
   ENDS,
   FIN_BYTES,
@@ -12,11 +11,11 @@ import {
   MAX_PONG_SERVICES,
   MIN_WINDOW_BYTES,
   OFFSET_BYTES,
+  OPEN_BYTES,
   POOL_BYTES,
   PRESENCES,
   RESET_CODES,
   type ResetCode,
-  START_BYTES,
   TYPES,
 } from "./frame.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -24,7 +23,7 @@ import { decodeRequest, SERVICE_ID } from "./request.ts";
 
 /** Decodes and checks the frames of frame.ts. */
 
-const MAX_OPEN_BYTES = 128;
+const MAX_REQUEST_BYTES = 128;
 const SERVICE_ID_BYTES = 30;
 /** The types of frames that have no flow id. */
 const SESSION_TYPES: ReadonlySet<number> = new Set(
@@ -104,13 +103,12 @@ function checkHeader(type: number, length: number, flowId: number): void {
 
 function payloadBounds(type: number): readonly [number, number] {
   switch (type) {
-    case TYPES.open:
     case TYPES.abort:
-      return [1, MAX_OPEN_BYTES];
+      return [1, MAX_REQUEST_BYTES];
     case TYPES.endpoint:
       return [ENDPOINT_BYTES, ENDPOINT_BYTES];
-    case TYPES.start:
-      return [START_BYTES + 1, START_BYTES + MAX_OPEN_BYTES];
+    case TYPES.open:
+      return [OPEN_BYTES + 1, OPEN_BYTES + MAX_REQUEST_BYTES];
     case TYPES.data:
       return [OFFSET_BYTES + 1, OFFSET_BYTES + MAX_DATA_BYTES];
     case TYPES.pool:
@@ -142,11 +140,9 @@ function payloadBounds(type: number): readonly [number, number] {
 
 function decodeFrame(type: number, flowId: number, payload: Buffer): Frame {
   switch (type) {
-    case TYPES.open:
-      return { type: "open", flowId, request: decodeRequest(payload) };
-    case TYPES.start: {
+    case TYPES.open: {
       const windows = { fromOpener: decodeWindow(payload, 0), toOpener: decodeWindow(payload, 3) };
-      const request = decodeRequest(payload.subarray(START_BYTES), payload[6], payload[7]);
+      const request = decodeRequest(payload.subarray(OPEN_BYTES), payload[6], payload[7]);
       return { type: "open", flowId, request, windows };
     }
     case TYPES.abort: {
@@ -157,8 +153,7 @@ function decodeFrame(type: number, flowId: number, payload: Buffer): Frame {
     case TYPES.endpoint: {
       const presence = PRESENCES[payload.readUInt8(0)];
       if (presence === undefined) throw new ProtocolError("an ENDPOINT has an unknown state");
-      const report = { type: "endpoint", flowId, presence, sendsKeepalives: payload[1] !== 0 } as const;
-      return payload[1] === ASKS_FOR_CHECKS ? { ...report, asksForChecks: true } : report;
+      return { type: "endpoint", flowId, presence, sendsKeepalives: payload[1] !== 0 };
     }
     case TYPES.ending: {
       const end = ENDS[payload.readUInt8(0)];

@@ -34,9 +34,8 @@ export type Presence = (typeof PRESENCES)[number];
 /** What a gateway knows about its own end of a flow. */
 export interface EndpointReport {
   readonly presence: Presence;
+  /** If true, each report asks the receiver for one check of its own endpoint. */
   readonly sendsKeepalives: boolean;
-  /** Present if the sender asks for one check with each report, instead of a check every few seconds. */
-  readonly asksForChecks?: true;
 }
 
 /** How a client or server ends its direction of a connection. ENDING frames contain the index. */
@@ -63,7 +62,7 @@ export type Frame =
   /** A connection of an earlier session was lost, and the receiver's end may not know it. The flow id is 0. */
   | { readonly type: "abort"; readonly request: OpenRequest }
   | ({ readonly type: "endpoint"; readonly flowId: number } & EndpointReport)
-  | { readonly type: "open"; readonly flowId: number; readonly request: FlowRequest; readonly windows?: Windows }
+  | { readonly type: "open"; readonly flowId: number; readonly request: FlowRequest; readonly windows: Windows }
   | { readonly type: "accept"; readonly flowId: number }
   /** `offset` is the position in the flow. `bytes` is not empty, and the receiver may keep it until it calls `giveBack`. */
   | ({ readonly type: "data"; readonly flowId: number; readonly offset: number } & PooledBuffer)
@@ -88,16 +87,15 @@ export interface Windows {
   readonly toOpener: number;
 }
 
-/** The largest window that a flow starts with. In version 2 of the protocol, all flows start with this window. */
+/** The largest window that a flow starts with. */
 export const INITIAL_WINDOW_BYTES = 256 * 1024;
 export const MIN_WINDOW_BYTES = 4 * 1024;
 export const HEADER_BYTES = 10;
 export const OFFSET_BYTES = 6;
-/** Two windows, the DSCP and the hop limit. */
-export const START_BYTES = 8;
+/** The part of an OPEN before its request: two windows, the DSCP and the hop limit. */
+export const OPEN_BYTES = 8;
 export const POOL_BYTES = 7;
 export const ENDPOINT_BYTES = 2;
-export const ASKS_FOR_CHECKS = 2;
 export const FIN_BYTES = OFFSET_BYTES + 1;
 /** Limits how long a bulk flow can delay the other flows on its channel. */
 export const MAX_DATA_BYTES = 64 * 1024;
@@ -106,9 +104,10 @@ export const SENT_DATA_BYTES = MAX_DATA_BYTES - 19;
 /** The decoder copies a frame that arrives in parts, so padding comes in small frames. */
 export const MAX_PADDING_BYTES = 4 * 1024;
 export const MAX_PONG_SERVICES = 1000;
+/** The second byte of an ENDPOINT whose endpoint sends keepalives. */
+const SENDS_KEEPALIVES = 2;
 
 export const TYPES = {
-  open: 1,
   accept: 2,
   data: 3,
   credit: 4,
@@ -118,7 +117,7 @@ export const TYPES = {
   goaway: 8,
   ping: 9,
   pong: 10,
-  start: 11,
+  open: 11,
   pool: 12,
   return: 13,
   hold: 14,
@@ -155,11 +154,9 @@ export function encodeDataHeader(flowId: number, offset: number, length: number)
   return withOffset(TYPES.data, flowId, offset, length);
 }
 
-/** @param windows absent in version 2, whose OPEN holds only the request. */
-export function encodeOpen(flowId: number, request: FlowRequest, windows?: Windows): Buffer {
-  const frame = encodeRequest(request, HEADER_BYTES + (windows === undefined ? 0 : START_BYTES));
-  writeHeader(frame, windows === undefined ? TYPES.open : TYPES.start, flowId, frame.length - HEADER_BYTES);
-  if (windows === undefined) return frame;
+export function encodeOpen(flowId: number, request: FlowRequest, windows: Windows): Buffer {
+  const frame = encodeRequest(request, HEADER_BYTES + OPEN_BYTES);
+  writeHeader(frame, TYPES.open, flowId, frame.length - HEADER_BYTES);
   frame.writeUIntBE(windows.fromOpener, HEADER_BYTES, 3);
   frame.writeUIntBE(windows.toOpener, HEADER_BYTES + 3, 3);
   const { dscp = 0, hopLimit = 0 } = "type" in request ? {} : request;
@@ -222,9 +219,9 @@ export function encodeReset(flowId: number, code: ResetCode): Buffer {
   return frame;
 }
 
-export function encodeEndpoint(flowId: number, { presence, sendsKeepalives, asksForChecks }: EndpointReport): Buffer {
+export function encodeEndpoint(flowId: number, { presence, sendsKeepalives }: EndpointReport): Buffer {
   const frame = header(TYPES.endpoint, flowId, ENDPOINT_BYTES, ENDPOINT_BYTES);
-  frame.set([PRESENCES.indexOf(presence), asksForChecks ? ASKS_FOR_CHECKS : Number(sendsKeepalives)], HEADER_BYTES);
+  frame.set([PRESENCES.indexOf(presence), sendsKeepalives ? SENDS_KEEPALIVES : 0], HEADER_BYTES);
   return frame;
 }
 

@@ -23,7 +23,7 @@ export interface OpenRequest {
   readonly transparent: boolean;
   /** Whether the connection was captured on the service's own interface, and not by a route. */
   readonly byInterface: boolean;
-  /** The DSCP and the hop limit of the client's SYN. Version 2 of the protocol carries neither. */
+  /** The DSCP and the hop limit of the client's SYN. */
   readonly dscp?: number | undefined;
   readonly hopLimit?: number | undefined;
   /** The exit only tests whether the server accepts, and resets the handshake before the server's program can see it. */

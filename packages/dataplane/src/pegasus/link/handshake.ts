@@ -1,5 +1,4 @@
 import type { TLSSocket } from "node:tls";
-import { capabilitiesOf, LINK_VERSIONS } from "../../compat/pegasus/link-capabilities.ts";
 import type { AuthenticatedSocket, LinkKind } from "../peers/network.ts";
 import { fingerprintOf } from "./certificate.ts";
 import { fdOf } from "./node-internals.ts";
@@ -8,13 +7,11 @@ import { isForwardedByAgent, TlsLink } from "./tls-link.ts";
 
 /** The TLS handshake of a link: its settings, and what it proves. */
 
-/** The newest version first. */
-export const PROTOCOLS: Readonly<Record<LinkKind, readonly string[]>> = {
-  link: LINK_VERSIONS.map((version) => `arctic-pegasus/${version}`),
-  reverse: LINK_VERSIONS.map((version) => `arctic-pegasus-reverse/${version}`),
-  line: LINK_VERSIONS.filter((version) => capabilitiesOf(version).usesSeveralUplinks).map(
-    (version) => `arctic-pegasus-line/${version}`,
-  ),
+/** The ALPN names. They end in the version of the link protocol. */
+export const PROTOCOLS: Readonly<Record<LinkKind, string>> = {
+  link: "arctic-pegasus/7",
+  reverse: "arctic-pegasus-reverse/7",
+  line: "arctic-pegasus-line/7",
 };
 
 /** TLS settings of both sides. Certificates are self-signed and compared by hash, so Node does not verify a chain. */
@@ -30,9 +27,7 @@ export const LINK_TLS = {
  * protocols.
  */
 export function authenticatedSocketOf(socket: TLSSocket, where: string): AuthenticatedSocket | undefined {
-  const kind = (["link", "reverse", "line"] as const).find((one) =>
-    PROTOCOLS[one].includes(String(socket.alpnProtocol)),
-  );
+  const kind = (["link", "reverse", "line"] as const).find((one) => PROTOCOLS[one] === socket.alpnProtocol);
   const certificate = socket.isSessionReused() ? undefined : socket.getPeerX509Certificate();
   if (kind === undefined || certificate === undefined) return undefined;
   const fingerprint = fingerprintOf(certificate.raw);

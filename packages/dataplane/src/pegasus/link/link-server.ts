@@ -41,7 +41,7 @@ export class LinkServer {
     const { privateKey, certificate } = options.identity;
     this.#server = createServer({
       ...LINK_TLS,
-      ALPNProtocols: Object.values(PROTOCOLS).flat(),
+      ALPNProtocols: Object.values(PROTOCOLS),
       key: privateKey,
       cert: certificate,
       requestCert: true,

@@ -75,7 +75,7 @@ export function handshake(
     done({ error: `${where}: ${error}`, ...details });
   };
   const begin = (): void => {
-    const ALPNProtocols = [...PROTOCOLS[kind]];
+    const ALPNProtocols = [PROTOCOLS[kind]];
     const secureContext = contextOf(identity);
     const secured = connect({ ...LINK_TLS, ALPNProtocols, secureContext, socket: stream });
     socket = secured;

@@ -1,6 +1,5 @@
 import type { TLSSocket } from "node:tls";
 import { SHORTEST_PATH_MS, TLS_LINK_TIMING } from "../../base/timing/pegasus.ts";
-import { capabilitiesOf, LINK_VERSIONS, type LinkCapabilities } from "../../compat/pegasus/link-capabilities.ts";
 import type { LinkSample } from "../../plan/contract/loss-repair.ts";
 import type { PeerLink, Receiver } from "../flows/lane.ts";
 import * as TIMERS from "../flows/timers.ts";
@@ -47,7 +46,6 @@ export interface LinkOptions extends LinkHandlers {
 
 export class TlsLink implements PeerLink {
   readonly fingerprint: string;
-  readonly capabilities: LinkCapabilities;
   readonly localAddress: string | undefined;
   readonly remoteAddress: string | undefined;
   /** Whether the link runs over a relay. The kernel then knows nothing of its path. */
@@ -81,8 +79,6 @@ export class TlsLink implements PeerLink {
     this.#socket = options.socket;
     this.isRelayed = fdOf(options.socket) === undefined;
     this.isIndirect = this.isRelayed || isForwardedByAgent(options.socket);
-    const version = LINK_VERSIONS.find((one) => String(options.socket.alpnProtocol).endsWith(`/${one}`));
-    this.capabilities = capabilitiesOf(version ?? LINK_VERSIONS[0]);
     this.localAddress = withoutMapping(options.socket.localAddress);
     this.remoteAddress = withoutMapping(options.socket.remoteAddress);
     if (this.isRelayed) this.#writeBytes = WRITE_BYTES;

@@ -130,8 +130,8 @@ export class WatchedConnection<Socket> {
 
   /** Call it when the other gateway has reported on its endpoint. The next round applies a stricter mute. */
   afterReport(): void {
-    const { presence, asksForChecks } = this.#flow.farEndpoint();
-    this.#isCheckAsked = asksForChecks === true;
+    const { presence, sendsKeepalives } = this.#flow.farEndpoint();
+    this.#isCheckAsked = sendsKeepalives;
     if (presence === "present") this.#unmute();
   }
 
@@ -156,14 +156,13 @@ export class WatchedConnection<Socket> {
 
   probeNeed(now: number): ProbeNeed {
     if (this.#awaited !== "nothing" || this.#mute !== "nothing" || this.#isLeftAlone) return "none";
-    const { sendsKeepalives, asksForChecks } = this.#flow.farEndpoint();
     if (this.#isProbeRequested) return "requested";
     const uncheckedMs = now - this.#checkedAt;
     if (uncheckedMs >= TIMERS.endpointProbeLongestMs) return "overdue";
     // Keep probing a silent endpoint, because the other gateway drops data until it knows that the endpoint is back.
     if (this.#presence === "silent") return "due";
-    if (asksForChecks) return this.#isCheckAsked ? "due" : "none";
-    return uncheckedMs >= this.#probeIntervalMs(now, sendsKeepalives) ? "due" : "none";
+    if (this.#flow.farEndpoint().sendsKeepalives) return this.#isCheckAsked ? "due" : "none";
+    return uncheckedMs >= this.#probeIntervalMs(now) ? "due" : "none";
   }
 
   probe(now: number, isRoutine: boolean): void {
@@ -282,15 +281,15 @@ export class WatchedConnection<Socket> {
   /**
    * The probe interval grows with the idle time. The time of an application's first keepalive is unknown, but the
    * longer the application has sent none, the less a delay of a few seconds matters.
-   * @param isWatched whether the application that depends on the check sends keepalives.
    */
-  #probeIntervalMs(now: number, isWatched: boolean): number {
-    const byIdleTime = isWatched ? 0 : (now - this.#activeAt) / IDLE_TIME_PER_PROBE;
+  #probeIntervalMs(now: number): number {
+    const byIdleTime = (now - this.#activeAt) / IDLE_TIME_PER_PROBE;
     return Math.min(TIMERS.endpointProbeLongestMs, Math.max(TIMERS.endpointProbeMs, byIdleTime));
   }
 
   #updateMute(now: number): void {
-    const isPathUp = this.#flow.checkPath(now, this.#probeIntervalMs(now, this.#keepalives !== undefined));
+    const withinMs = this.#keepalives === undefined ? this.#probeIntervalMs(now) : TIMERS.endpointProbeMs;
+    const isPathUp = this.#flow.checkPath(now, withinMs);
     const farPresence = isPathUp ? this.#flow.farEndpoint().presence : "silent";
     // Mute only an endpoint that is present. If both endpoints are silent, the probes must still detect when either
     // returns.
@@ -323,9 +322,7 @@ export class WatchedConnection<Socket> {
   }
 
   #report(): void {
-    const presence = this.#presence;
-    if (this.#keepalives === undefined) this.#flow.reportEndpoint({ presence, sendsKeepalives: false });
-    else this.#flow.reportEndpoint({ presence, sendsKeepalives: true, asksForChecks: true });
+    this.#flow.reportEndpoint({ presence: this.#presence, sendsKeepalives: this.#keepalives !== undefined });
   }
 
   #tolerateSilence(isOn: boolean): void {

@@ -159,9 +159,8 @@ export class PeerLinks {
   useUplinks(uplinks: readonly PegasusUplink[] = []): void {
     const before = this.#uplinkBySlot;
     this.#uplinks = uplinks.length === 0 ? [ROUTED] : uplinks;
-    const used = this.#usesSeveralUplinks ? this.#uplinks : this.#uplinks.slice(0, 1);
     const isTaken = (at: number) => this.#slots[at]?.state !== "unused";
-    this.#uplinkBySlot = assignUplinks(before, used, this.#messageChannels, isTaken);
+    this.#uplinkBySlot = assignUplinks(before, this.#uplinks, this.#messageChannels, isTaken);
     for (const [at, uplink] of this.#uplinkBySlot.entries())
       if (!isSameUplink(uplink, before[at])) this.#closeSlot(at, "its uplink is no longer used");
     this.#dialMissing();
@@ -180,18 +179,14 @@ export class PeerLinks {
   }
 
   /** The state of the session for {@link ExitWatch}. Undefined while the first channel has no link. */
-  get session(): Pick<Session, "receivedAt" | "roundTripMs" | "lostServiceIds" | "mux" | "capabilities"> | undefined {
+  get session(): Pick<Session, "receivedAt" | "roundTripMs" | "lostServiceIds" | "mux"> | undefined {
     return this.#session.isUp ? this.#session : undefined;
-  }
-
-  get #usesSeveralUplinks(): boolean {
-    return this.#session.capabilities?.usesSeveralUplinks !== false;
   }
 
   /** Whether no flow needs the links, and this host can open them again by itself. */
   get isIdle(): boolean {
     const isOwn = (slot: LinkSlot) => slot.state === "up" && slot.socket.address !== undefined;
-    return this.#session.capabilities?.letsLinksRest !== false && this.mux?.flowCount === 0 && this.#slots.some(isOwn);
+    return this.mux?.flowCount === 0 && this.#slots.some(isOwn);
   }
 
   /**
@@ -285,7 +280,7 @@ export class PeerLinks {
     const missing = this.#slots.findIndex((slot, at) => isDown(slot) && this.#isOnBestLine(at));
     const isFree = ({ state }: LinkSlot, at: number) =>
       state === "unused" && !this.#uplinkBySlot[at] && roleOf(at) === "bulk";
-    const isLine = socket.kind === "line" && this.#hasJoined && this.#usesSeveralUplinks;
+    const isLine = socket.kind === "line" && this.#hasJoined;
     const at = missing >= 0 ? missing : this.#slots.findIndex(isLine ? isFree : (slot) => improves(socket, slot));
     const slot = this.#slots[at];
     if (slot === undefined || this.#isClosed) return false;

@@ -142,10 +142,7 @@ export class ServedLinks {
   lacksLine(fingerprint: string, addresses: readonly string[]): boolean {
     const links = [...this.#links].filter((link) => link.fingerprint === fingerprint);
     const isOnLine = (link: PeerLink) => this.#bulkLinks.has(link) && addresses.includes(link.localAddress ?? "");
-    return (
-      !this.#dialsOnDemand(fingerprint) &&
-      !links.some((link) => !link.capabilities.usesSeveralUplinks || isOnLine(link))
-    );
+    return !this.#dialsOnDemand(fingerprint) && !links.some(isOnLine);
   }
 
   #dialsOnDemand(fingerprint: string): boolean {

@@ -5,7 +5,7 @@ import type { ExitReport } from "../../plan/contract/exit-report.ts";
 import { contested } from "../../plan/contract/match.ts";
 import { type LinkAlert, type PegasusPlan, type ProbeOutcome, type ServiceEnd, serviceKey } from "../contract.ts";
 import { Entry } from "../ends/entry.ts";
-import { signalExcess } from "../ends/excess-signals.ts";
+import { signalExcess } from "../ends/excess-signal.ts";
 import { Exit } from "../ends/exit.ts";
 import { createHostAddresses } from "../ends/host-addresses.ts";
 import { ENDPOINT_KERNEL, sendStrayAck } from "../ends/kernel-signals.ts";

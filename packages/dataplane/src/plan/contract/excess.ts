@@ -19,12 +19,7 @@ export const ATTEMPT_RATE = { perSecond: 250, burst: 500 } as const;
 export const EXCESS_LOG_PREFIX = "excess";
 
 /**
- * A worker has no permission to change nftables. Instead it sends an empty IP packet with one of these protocol numbers
- * (RFC 3692), and a rule in the output hook updates a set and drops the packet.
+ * A worker has no permission to change nftables. To report a client that exceeds its share, it sends the client an empty
+ * IP packet with this protocol number (RFC 3692). A rule in the output hook updates a set and drops the packet.
  */
-export const SIGNAL_PROTOCOL = {
-  /** The packet's destination is a client that exceeds its share. */
-  excess: 253,
-  /** The packet's mark identifies a leg whose exit accepts TCP only from Pegasus. */
-  proxyOnly: 254,
-} as const;
+export const EXCESS_SIGNAL_PROTOCOL = 253;

@@ -1,4 +1,4 @@
-import { ATTEMPT_RATE, EXCESS_LOG_PREFIX, SIGNAL_PROTOCOL } from "../contract/excess.ts";
+import { ATTEMPT_RATE, EXCESS_LOG_PREFIX, EXCESS_SIGNAL_PROTOCOL } from "../contract/excess.ts";
 import { ENTRY_ROLE, markText, PEER_MASK, TPROXY_MARK } from "../desired/mark.ts";
 import type { Ruleset } from "../desired/ruleset.ts";
 import { type Chain, expiring, FAMILIES, FAMILY, IS_SYN, type NftSet, setOf } from "./nft-objects.ts";
@@ -12,10 +12,7 @@ import { type Chain, expiring, FAMILIES, FAMILY, IS_SYN, type NftSet, setOf } fr
  * end of the client's excess and a restart of the data plane.
  */
 
-/**
- * The number of diverted SYNs per second that are logged to the first worker. It uses them to identify the clients, and
- * the exits that are too old.
- */
+/** The number of diverted SYNs per second that are logged to the first worker. It uses them to identify the clients. */
 const SAMPLES_PER_SECOND = 10;
 
 const addressSets = (name: string, timeout: string): NftSet[] =>
@@ -26,7 +23,6 @@ export const EXCESS_SETS: readonly NftSet[] = [
   ...addressSets("excess", "5s"),
   // At an exit: the clients that recently opened a connection through the tunnel. The timeout equals TIME-WAIT.
   ...addressSets("tunnelled", "1m"),
-  setOf("proxy_only", `mark; ${expiring("1m")}`, []),
 ];
 
 /** The statements that count a SYN against its client's token bucket. */
@@ -61,7 +57,7 @@ export const REMEMBER_TUNNELLED: readonly string[] = FAMILIES.map(
 );
 
 /** For the output hook. */
-export const TAKE_EXCESS_SIGNALS = `meta l4proto { ${SIGNAL_PROTOCOL.excess}, ${SIGNAL_PROTOCOL.proxyOnly} } meta mark & 0x0000000f == ${markText(TPROXY_MARK)} goto excess_signal`;
+export const TAKE_EXCESS_SIGNALS = `meta l4proto ${EXCESS_SIGNAL_PROTOCOL} meta mark & 0x0000000f == ${markText(TPROXY_MARK)} goto excess_signal`;
 
 export function excessChains({ packetLogGroup: group, sharedMarks }: Ruleset): Chain[] {
   const sample = `limit rate ${SAMPLES_PER_SECOND}/second log prefix "${EXCESS_LOG_PREFIX}" group ${group} queue-threshold 1`;
@@ -81,7 +77,6 @@ export function excessChains({ packetLogGroup: group, sharedMarks }: Ruleset): C
       rules: [
         ...(sharedMarks.length === 0 ? [] : [`meta mark & ${markText(PEER_MASK)} == 0 jump shared`]),
         ...(group === undefined ? [] : [sample]),
-        "meta mark @proxy_only goto refused",
         // A client stays in the tunnel for as long as it exceeds the rate.
         ...FAMILIES.map(meterAttempt),
         "goto to_tunnel",
@@ -89,13 +84,7 @@ export function excessChains({ packetLogGroup: group, sharedMarks }: Ruleset): C
     },
     {
       name: "excess_signal",
-      rules: [
-        ...FAMILIES.map(
-          (family) => `meta l4proto ${SIGNAL_PROTOCOL.excess} update @excess${family} { ${FAMILY[family].ip} daddr }`,
-        ),
-        `meta l4proto ${SIGNAL_PROTOCOL.proxyOnly} meta mark set meta mark ^ ${markText(TPROXY_MARK | ENTRY_ROLE)} update @proxy_only { meta mark }`,
-        "drop",
-      ],
+      rules: [...FAMILIES.map((family) => `update @excess${family} { ${FAMILY[family].ip} daddr }`), "drop"],
     },
   ];
 }

@@ -101,6 +101,8 @@ const rawHeader = (type: number, length: number, flowId: number) => {
   return header;
 };
 
+const windows = { fromOpener: 4096, toOpener: 262_144 };
+
 describe("frames", () => {
   test.each([1, 3, 7, 8, 9, 1000])("are decoded from pieces of %i bytes", (pieceBytes) => {
     const sent: Frame[] = [
@@ -109,19 +111,22 @@ describe("frames", () => {
       { type: "need", bytes: 11_250_000 },
       { type: "padding" },
       { type: "extra", bytes: 0 },
-      { type: "open", flowId: 1, request: request("10.71.1.2", "10.71.3.2") },
+      { type: "pool", bytes: 7, startWindow: 8192 },
+      { type: "return", bytes: 9 },
+      { type: "open", flowId: 1, request: { ...request("10.71.1.2", "10.71.3.2"), dscp: 46, hopLimit: 3 }, windows },
       {
         type: "open",
         flowId: 2,
         request: { ...request("fd71:1::2", "fd71:3::2"), transparent: false, byInterface: true },
+        windows,
       },
-      { type: "open", flowId: 3, request: { ...request("10.71.1.2", "10.71.3.2"), isHandshakeOnly: true } },
+      { type: "open", flowId: 3, request: { ...request("10.71.1.2", "10.71.3.2"), isHandshakeOnly: true }, windows },
       { type: "accept", flowId: 2 },
+      { type: "hold", flowId: 1 },
       { type: "ending", flowId: 2, end: "fin" },
       { type: "ending", flowId: 2, end: "reset" },
       { type: "endpoint", flowId: 2, presence: "silent", sendsKeepalives: false },
       { type: "endpoint", flowId: 1, presence: "present", sendsKeepalives: true },
-      { type: "endpoint", flowId: 1, presence: "present", sendsKeepalives: true, asksForChecks: true },
       { type: "abort", request: request("fd71:1::2", "fd71:3::2") },
       { type: "credit", flowId: 2, bytes: 4_000_000_000 },
       { type: "fin", flowId: 2 ** 48 - 1, offset: 2 ** 33, isBroken: true },
@@ -142,15 +147,33 @@ describe("frames", () => {
   });
 
   test("an IPv4 OPEN has the documented bytes", () => {
-    expect(encodeOpen(7, request("10.71.1.2", "10.71.3.2")).toString("hex")).toBe(
-      ["01", "00002c", "000000000007", "01", "04", "0a470102", "9c40", "0a470302", "01bb"].join("") +
-        Buffer.from("svc_01ARZ3NDEKTSV4RRFFQ69G5FAV").toString("hex"),
+    expect(encodeOpen(7, request("10.71.1.2", "10.71.3.2"), windows).toString("hex")).toBe(
+      [
+        "0b",
+        "000034",
+        "000000000007",
+        "001000",
+        "040000",
+        "00",
+        "00",
+        "01",
+        "04",
+        "0a470102",
+        "9c40",
+        "0a470302",
+        "01bb",
+      ].join("") + Buffer.from("svc_01ARZ3NDEKTSV4RRFFQ69G5FAV").toString("hex"),
     );
+  });
+
+  test("an ENDPOINT has the documented bytes", () => {
+    const frame = encodeEndpoint(7, { presence: "doubtful", sendsKeepalives: true });
+    expect(frame.toString("hex")).toBe(["0f", "000002", "000000000007", "01", "02"].join(""));
   });
 });
 
 describe("the decoder refuses", () => {
-  const open = encodeOpen(1, request("10.71.1.2", "10.71.3.2"));
+  const open = encodeOpen(1, request("10.71.1.2", "10.71.3.2"), windows);
   const changed = (at: number, value: number) => {
     const bytes = Buffer.from(open);
     bytes[at] = value;
@@ -161,11 +184,12 @@ describe("the decoder refuses", () => {
     ["an unknown type", rawHeader(9, 0, 1)],
     ["a GOAWAY with a flow id", rawHeader(8, 0, 1)],
     ["type 0", rawHeader(0, 0, 1)],
+    ["type 1", rawHeader(1, 44, 1)],
     ["a FIN of flow 0", rawHeader(5, 6, 0)],
     ["an ACK with a flow id", rawHeader(7, 6, 1)],
     ["DATA over the limit, before its payload arrives", rawHeader(3, MAX_DATA_BYTES + 7, 1)],
     ["empty DATA", rawHeader(3, 6, 1)],
-    ["an OPEN over the limit, before its payload arrives", rawHeader(1, 129, 1)],
+    ["an OPEN over the limit, before its payload arrives", rawHeader(11, 137, 1)],
     ["a CREDIT of 0 bytes", Buffer.concat([rawHeader(4, 4, 1), Buffer.alloc(4)])],
     ["a CREDIT of another length", rawHeader(4, 5, 1)],
     ["a FIN of another length", rawHeader(5, 1, 1)],
@@ -174,23 +198,12 @@ describe("the decoder refuses", () => {
     ["an ENDPOINT with an unknown state", Buffer.concat([rawHeader(15, 2, 1), Buffer.from([3, 0])])],
     ["an ABORT with a flow id", rawHeader(16, 44, 1)],
     ["an ABORT of a host's own request", Buffer.concat([rawHeader(16, 3, 0), Buffer.alloc(3)])],
-    ["an OPEN with unknown flags", changed(10, 8)],
-    ["an OPEN with an unknown address family", changed(11, 5)],
-    ["an OPEN with the wrong address family", changed(11, 6)],
-    ["an OPEN whose id is not that of a service", changed(26, 0x78)],
-    ["an OPEN to port 0", Buffer.concat([open.subarray(0, 22), Buffer.from([0, 0]), open.subarray(24)])],
+    ["an OPEN with unknown flags", changed(18, 8)],
+    ["an OPEN with an unknown address family", changed(19, 5)],
+    ["an OPEN with the wrong address family", changed(19, 6)],
+    ["an OPEN whose id is not that of a service", changed(34, 0x78)],
+    ["an OPEN to port 0", Buffer.concat([open.subarray(0, 30), Buffer.from([0, 0]), open.subarray(32)])],
   ])("%s", (_, bytes) => {
     expect(() => decode(bytes)).toThrow(ProtocolError);
   });
-});
-
-test("the frames of version 3 survive encoding, in pieces of any size", () => {
-  const windows = { fromOpener: 4096, toOpener: 262_144 };
-  const frames: Frame[] = [
-    { type: "open", flowId: 1, request: { ...request("10.0.0.1", "10.0.0.2"), dscp: 46, hopLimit: 3 }, windows },
-    { type: "pool", bytes: 7, startWindow: 8192 },
-    { type: "return", bytes: 9 },
-    { type: "hold", flowId: 1 },
-  ];
-  for (const pieceBytes of [1, 7, 1000]) expect(decode(Buffer.concat(frames.map(encode)), pieceBytes)).toEqual(frames);
 });

@@ -1,14 +1,13 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { afterEach, expect, test, vi } from "vitest";
 import { parseAddress } from "../../../src/base/addresses/cidr.ts";
-import { capabilitiesOf } from "../../../src/compat/pegasus/link-capabilities.ts";
-import { MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
+import { encodeSegmentHeader, MAX_UNACKNOWLEDGED_BYTES } from "../../../src/pegasus/flows/channel.ts";
 import type { Flow } from "../../../src/pegasus/flows/flow.ts";
 import type { PeerLink } from "../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../src/pegasus/flows/memory-budget.ts";
 import { Session } from "../../../src/pegasus/flows/session.ts";
 import * as TIMERS from "../../../src/pegasus/flows/timers.ts";
-import { encodeCredit, encodeOpen } from "../../../src/pegasus/frames/frame.ts";
+import { encodeCredit, encodeOpen, encodePool, INITIAL_WINDOW_BYTES } from "../../../src/pegasus/frames/frame.ts";
 import { systemClock } from "../../../src/pegasus/link/system-network.ts";
 
 afterEach(() => void vi.useRealTimers());
@@ -22,7 +21,7 @@ test("a session without a link ends after 10 minutes", () => {
     memory: new MemoryBudget(),
     onClosed: (reason) => void reasons.push(reason),
   });
-  const link = { capabilities: capabilitiesOf(4), write: () => {}, close: () => {} } as unknown as PeerLink;
+  const link = { write: () => {}, close: () => {} } as unknown as PeerLink;
   session.join(0, link, 0);
   vi.advanceTimersByTime(2 * TIMERS.sessionResumeMs);
   expect([session.isUp, reasons]).toEqual([true, []]);
@@ -51,7 +50,7 @@ test("links that open and end again do not keep an unused session alive", () => 
 
 test("a new link counts as an answer", () => {
   const session = new Session({ id: "00", clock: systemClock, memory: new MemoryBudget(), onClosed: () => {} });
-  session.join(0, { capabilities: capabilitiesOf(4), write: () => {}, close: () => {} } as unknown as PeerLink, 0);
+  session.join(0, { write: () => {}, close: () => {} } as unknown as PeerLink, 0);
   expect(performance.now() - session.receivedAt).toBeLessThan(10_000);
   session.close("the test is over");
 });
@@ -77,16 +76,24 @@ test("a peer that never acknowledges receives a bounded number of bytes", async 
     sent += bytes.length;
     queueMicrotask(written);
   };
-  const link = { writeBytes: 256 * 1024, capabilities: capabilitiesOf(2), roundTripMs: 1, write, close: () => {} };
+  const link = { writeBytes: 256 * 1024, roundTripMs: 1, write, close: () => {} };
   const [receive] = Array.from({ length: 2 }, (_, at) => session.join(at, { ...link } as unknown as PeerLink, 0));
+  let offset = 0;
+  const receiveFrames = (...frames: Buffer[]): void => {
+    const bytes = Buffer.concat(frames);
+    receive?.(Buffer.concat([encodeSegmentHeader(0, offset, bytes.length), bytes]));
+    offset += bytes.length;
+  };
   const serviceId = "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV";
-  receive?.(encodeOpen(1, { serviceId, source, destination, transparent: false, byInterface: false }));
+  const request = { serviceId, source, destination, transparent: false, byInterface: false };
+  const startWindow = INITIAL_WINDOW_BYTES;
+  receiveFrames(encodeOpen(1, request, { fromOpener: startWindow, toOpener: startWindow }));
   const piece = Buffer.alloc(256 * 1024);
   const most = 1.1 * (MAX_UNACKNOWLEDGED_BYTES + piece.length);
   let canWrite = true;
   for (let written = 0; written < 1.3 * MAX_UNACKNOWLEDGED_BYTES; written += piece.length) {
     canWrite = flows[0]?.write(piece) ?? false;
-    receive?.(encodeCredit(1, piece.length));
+    receiveFrames(encodeCredit(1, piece.length), encodePool({ bytes: piece.length, startWindow }));
     await nextTurn();
   }
   expect(canWrite).toBe(false);

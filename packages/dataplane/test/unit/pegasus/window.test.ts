@@ -4,7 +4,7 @@ import { INITIAL_WINDOW_BYTES, ProtocolError } from "../../../src/pegasus/frames
 
 describe("a sender", () => {
   test("cannot spend more than its credit", () => {
-    const window = new SendWindow();
+    const window = new SendWindow(INITIAL_WINDOW_BYTES);
     window.spend(INITIAL_WINDOW_BYTES);
     expect(window.available).toBe(0);
     expect(() => window.spend(1)).toThrow(RangeError);
@@ -13,7 +13,7 @@ describe("a sender", () => {
   });
 
   test("refuses credit above the largest window", () => {
-    const window = new SendWindow();
+    const window = new SendWindow(INITIAL_WINDOW_BYTES);
     expect(() => window.grant(MAX_WINDOW_BYTES)).toThrow(ProtocolError);
   });
 });
@@ -25,13 +25,13 @@ function passOn(window: ReceiveWindow, bytes: number, nowMs: number, roundTripMs
 
 describe("a receiver", () => {
   test("refuses data that exceeds the credit", () => {
-    const window = new ReceiveWindow();
+    const window = new ReceiveWindow(INITIAL_WINDOW_BYTES);
     window.receive(INITIAL_WINDOW_BYTES);
     expect(() => window.receive(1)).toThrow(ProtocolError);
   });
 
   test("sends credit in quarters of the window, not for every piece", () => {
-    const window = new ReceiveWindow();
+    const window = new ReceiveWindow(INITIAL_WINDOW_BYTES);
     window.receive(INITIAL_WINDOW_BYTES);
     const quarter = INITIAL_WINDOW_BYTES / 4;
     expect(passOn(window, quarter - 1, 0, 0)).toBe(0);
@@ -42,8 +42,8 @@ describe("a receiver", () => {
     [100, 1.5],
     [20, 20],
   ])("grows its window to several times the bandwidth-delay product of %i ms and %f MB/s", (roundTripMs, rate) => {
-    const receiver = new ReceiveWindow();
-    const sender = new SendWindow();
+    const receiver = new ReceiveWindow(INITIAL_WINDOW_BYTES);
+    const sender = new SendWindow(INITIAL_WINDOW_BYTES);
     const onTheWay = roundTripMs * rate * 1000;
     const stepMs = 5;
     for (let now = 0; now < 20_000; now += stepMs) {
@@ -58,7 +58,7 @@ describe("a receiver", () => {
   });
 
   test("grows its window while data waits for a lost packet, but not while it waits for the reader", () => {
-    const window = new ReceiveWindow();
+    const window = new ReceiveWindow(INITIAL_WINDOW_BYTES);
     window.receive(INITIAL_WINDOW_BYTES);
     expect(window.credit(0, 0, 100)).toBe(0);
     expect(window.credit(INITIAL_WINDOW_BYTES, 0, 100)).toBe(INITIAL_WINDOW_BYTES);
@@ -79,7 +79,7 @@ describe("a receiver", () => {
   });
 
   test("allows a megabyte after the first round trip", () => {
-    const window = new ReceiveWindow();
+    const window = new ReceiveWindow(INITIAL_WINDOW_BYTES);
     let allowed = INITIAL_WINDOW_BYTES;
     for (let piece = 0; piece < 16; piece += 1) {
       window.receive(INITIAL_WINDOW_BYTES / 16);
@@ -89,7 +89,7 @@ describe("a receiver", () => {
   });
 
   test("does not grow its window if the worker is short of memory", () => {
-    const poor = new ReceiveWindow();
+    const poor = new ReceiveWindow(INITIAL_WINDOW_BYTES);
     for (let now = 0; now < 10; now += 1) {
       poor.receive(INITIAL_WINDOW_BYTES);
       expect(passOn(poor, INITIAL_WINDOW_BYTES, now, 0)).toBe(INITIAL_WINDOW_BYTES);
@@ -97,8 +97,8 @@ describe("a receiver", () => {
   });
 
   test("limits the bytes in flight to the window, in any order of events", () => {
-    const receiver = new ReceiveWindow();
-    const sender = new SendWindow();
+    const receiver = new ReceiveWindow(INITIAL_WINDOW_BYTES);
+    const sender = new SendWindow(INITIAL_WINDOW_BYTES);
     let seed = 7;
     const random = (below: number) => {
       seed = (seed * 1103515245 + 12345) % 2 ** 31;

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import type { LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
 import * as TIMERS from "../../../../src/pegasus/flows/timers.ts";
 import { machine, simulateSites } from "../lines/simulated-endpoints.ts";
@@ -28,8 +27,8 @@ function listen(flow: Flow): string[] {
 }
 
 /** A client sends its bytes and its FIN, and is reset while most of the bytes still wait for the path. */
-function closeAndReset(version: LinkVersion, mbit: number) {
-  const world = simulate([{ roundTripMs: 100, mbit, dead: [] }], { version });
+function closeAndReset(mbit: number) {
+  const world = simulate([{ roundTripMs: 100, mbit, dead: [] }]);
   const { near, far } = world.connect();
   listen(near);
   const events = listen(far);
@@ -41,25 +40,19 @@ function closeAndReset(version: LinkVersion, mbit: number) {
 }
 
 test("a reset is announced ahead of the data, and all data follows, however slow the path is", () => {
-  const { time, events } = closeAndReset(6, 0.1);
+  const { time, events } = closeAndReset(0.1);
   time.run(10 * MINUTE);
   expect(events).toEqual(["ending reset after a part", `ended at ${BYTES}`]);
 });
 
 test("a flow drops what is written for an endpoint that was reset, and frees its memory", () => {
-  const { time, far, memories, sentBytes } = closeAndReset(6, 10);
+  const { time, far, memories, sentBytes } = closeAndReset(10);
   time.run(MINUTE);
   const before = sentBytes();
   expect(far.write(Buffer.alloc(BYTES))).toBe(true);
   time.run(1000);
   expect(sentBytes() - before).toBeLessThan(1000);
   expect(memories.map(({ waitingBytes }) => waitingBytes)).toEqual([0, 0]);
-});
-
-test("a gateway of version 5 gets the data, the FIN and then a RESET", () => {
-  const { time, events } = closeAndReset(5, 10);
-  time.run(MINUTE);
-  expect(events).toEqual([`ended at ${BYTES}`, `reset at ${BYTES}`]);
 });
 
 test("a gateway stops probing after a FIN, until the far endpoint sends keepalives", () => {

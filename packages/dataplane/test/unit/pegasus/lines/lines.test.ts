@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import { capabilitiesOf } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import { encodeSegmentHeader } from "../../../../src/pegasus/flows/channel.ts";
 import type { PeerLink } from "../../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
@@ -57,12 +56,10 @@ describe("over simulated lines", () => {
   test.each(SEEDS)("random cuts lose, change and reset nothing, and all links return (seed %i)", (seed) => {
     const random = randomFrom(seed);
     const lines = Array.from({ length: 1 + (seed % 3) }, () => line(2 + random(40), 2 + random(200)));
-    const version = ([5, 3, 4, 2] as const)[seed % 4] ?? 5;
-    const memoryBytes = (version === 2 ? 512 : 2 ** (1 + random(9))) * MB;
+    const memoryBytes = 2 ** (1 + random(9)) * MB;
     const places = { owner: random(2), ...[{}, { hidden: 0 }, { hidden: 1 }][random(3)] };
     const { time, open, entry, memories, dials, stop } = simulate(lines, {
       seed,
-      version,
       memoryBytes,
       ...places,
     });
@@ -88,11 +85,11 @@ describe("over simulated lines", () => {
     expect(entry.linksTo("exit")?.mux?.flowCount).toBe(0);
     // Expect one link for small requests, and one link on each uplink that its owner can dial from. These links stay
     // up, and extra dials are rare.
-    const linkCount = version > 2 && places.hidden !== 1 - places.owner ? 1 + lines.length : 2;
+    const linkCount = places.hidden !== 1 - places.owner ? 1 + lines.length : 2;
     const dialsBefore = dials[0] + dials[1];
     time.run(150_000, () => entry.counts[0]?.open !== linkCount);
     expect(entry.counts[0]?.open).toBe(linkCount);
-    if (places.hidden === undefined && version > 2) expect(dials[0] + dials[1] - dialsBefore).toBeLessThanOrEqual(10);
+    if (places.hidden === undefined) expect(dials[0] + dials[1] - dialsBefore).toBeLessThanOrEqual(10);
     stop();
     expect(memories.map(({ freeBytes }) => freeBytes)).toEqual([memoryBytes / 2, memoryBytes / 2]);
   });
@@ -144,21 +141,17 @@ describe("over simulated lines", () => {
   });
 
   test.each([
-    ["a long path", 600, {}, 1],
-    ["a short path", 150, {}, 0],
-    ["a peer of version 2", 600, { version: 2 }, 0],
-  ] as const)(
-    "padding for %s (%i ms) is sent once, also if the line dies and returns",
-    (_, roundTripMs, options, mb) => {
-      const only = line(10, roundTripMs);
-      const { time, sentBytes } = simulate([only], options);
-      for (const dead of [[], [0, 1], [], [1], []]) {
-        only.dead = dead;
-        time.run(30_000);
-      }
-      expect(sentBytes() / MB).toBeCloseTo(mb, 1);
-    },
-  );
+    ["a long path", 600, 1],
+    ["a short path", 150, 0],
+  ] as const)("padding for %s (%i ms) is sent once, also if the line dies and returns", (_, roundTripMs, mb) => {
+    const only = line(10, roundTripMs);
+    const { time, sentBytes } = simulate([only]);
+    for (const dead of [[], [0, 1], [], [1], []]) {
+      only.dead = dead;
+      time.run(30_000);
+    }
+    expect(sentBytes() / MB).toBeCloseTo(mb, 1);
+  });
 
   test("links that open on each use are not padded each time", () => {
     const { time, open, sentBytes } = simulate([line(10, 600)], { otherPeers: KEPT_PEERS });
@@ -192,7 +185,6 @@ test.each(SEEDS)("damaged frames end a session with a protocol error, or not at 
       onClosed: () => {},
     });
     const link = {
-      capabilities: capabilitiesOf(5),
       roundTripMs: 1,
       writeBytes: 1000,
       write: () => {},

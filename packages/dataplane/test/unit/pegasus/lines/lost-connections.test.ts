@@ -32,16 +32,13 @@ test.each<[string, number, Options]>([
   expect(aborted).toEqual({ atEntry: [1, 3], atExit: [] });
 });
 
-test("an exit that has lost its session learns of the connections, and a version 4 exit is not told", () => {
-  const abortedWith = (version: 4 | 5): number[] => {
-    const { time, line, exit, aborted } = afterLineDied({ version });
-    exit.close("the host has lost its power");
-    time.run(30 * SECOND);
-    line.dead = [];
-    time.run(60 * SECOND);
-    return aborted.atExit;
-  };
-  expect([abortedWith(5), abortedWith(4)]).toEqual([[1, 3], []]);
+test("an exit that has lost its session learns of the connections", () => {
+  const { time, line, exit, aborted } = afterLineDied({});
+  exit.close("the host has lost its power");
+  time.run(30 * SECOND);
+  line.dead = [];
+  time.run(60 * SECOND);
+  expect(aborted.atExit).toEqual([1, 3]);
 });
 
 test("an outage that the session survives loses no connection, even if one was moved to another exit", () => {

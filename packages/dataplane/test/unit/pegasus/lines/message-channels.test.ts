@@ -22,7 +22,7 @@ function converse(line: Line, flows: number, options: Options = {}) {
 
 describe("message channels", () => {
   test.each([{}, { hidden: 1 }])("spare 40 flows most of each other's losses, with %j", (options) => {
-    const shared = converse(lossyLine(), 40, { version: 3 });
+    const shared = converse({ ...lossyLine(), hidesLoss: true }, 40);
     const spread = converse(lossyLine(), 40, options);
     expect([shared.links, spread.links]).toEqual([2, 10]);
     expect(spread.delayMs).toBeLessThan(shared.delayMs / 3);

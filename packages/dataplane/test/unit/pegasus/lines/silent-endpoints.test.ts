@@ -10,8 +10,8 @@ type Failure = "peer" | "path";
 /**
  * One idle connection. The application on `side` uses keepalive. A second application does the same behind routers.
  */
-function idleConnection(side: Side, keepalive: Keepalive, failure: Failure, version: 4 | 5 = 5) {
-  const sites = simulateSites({ version });
+function idleConnection(side: Side, keepalive: Keepalive, failure: Failure) {
+  const sites = simulateSites();
   const sockets = sites.connect(machine(1), machine(2));
   const peer = sockets[side === "client" ? "server" : "client"].machine;
   const setFailed = (hasFailed: boolean): void => {
@@ -28,8 +28,8 @@ function idleConnection(side: Side, keepalive: Keepalive, failure: Failure, vers
 }
 
 /** How many seconds later the application gives up than it would behind plain routers. */
-function secondsLate(side: Side, keepalive: Keepalive, failure: Failure, failsAfterS: number, version?: 4 | 5): number {
-  const { time, setFailed, proxied, routed } = idleConnection(side, keepalive, failure, version);
+function secondsLate(side: Side, keepalive: Keepalive, failure: Failure, failsAfterS: number): number {
+  const { time, setFailed, proxied, routed } = idleConnection(side, keepalive, failure);
   time.run(failsAfterS * SECOND);
   setFailed(true);
   time.run(HOUR, () => proxied.timedOutAt !== undefined && routed.timedOutAt !== undefined);
@@ -120,12 +120,6 @@ test("a keepalive after an outage still finds a dead client on time", () => {
   const failedAt = time.nowMs();
   time.run(HOUR, () => application.timedOutAt !== undefined);
   expect((application.timedOutAt ?? HOUR) - failedAt).toBeLessThanOrEqual((60 + 9 * 5) * SECOND);
-});
-
-test("with a version 4 peer, keepalive finds a dead path, and the session gets no frame that it lacks", () => {
-  const keepalive = { idleS: 5, intervalS: 2, count: 3 };
-  expect(secondsLate("client", keepalive, "path", 20, 4)).toBeLessThanOrEqual(15);
-  expect(secondsLate("client", keepalive, "peer", 20, 4)).toBe(Number.POSITIVE_INFINITY);
 });
 
 test("an idle connection without keepalive survives a sleeping client and an outage", () => {

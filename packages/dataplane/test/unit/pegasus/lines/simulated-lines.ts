@@ -1,6 +1,5 @@
 import { parseAddress } from "../../../../src/base/addresses/cidr.ts";
 import { profileOf } from "../../../../src/base/path-profiles.ts";
-import { LINK_VERSIONS, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { PegasusUplink } from "../../../../src/pegasus/contract.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
@@ -70,7 +69,6 @@ export function drive(flow: Flow, bytes: number, nowMs: () => number) {
 
 export interface Options {
   readonly seed?: number;
-  readonly version?: LinkVersion;
   readonly memoryBytes?: number;
   /** The host that has the uplinks: 0 is the entry, 1 is the exit. The other host has a single address. */
   readonly owner?: number;
@@ -88,15 +86,7 @@ const HANDSHAKE_MS = 4000;
 export const FAR_ADDRESS = "192.0.2.1";
 
 export function simulate(lines: readonly Line[], options: Options = {}) {
-  const {
-    seed = 0,
-    version = LINK_VERSIONS[0],
-    memoryBytes,
-    owner = 0,
-    hidden,
-    otherPeers = 0,
-    isMetered = false,
-  } = options;
+  const { seed = 0, memoryBytes, owner = 0, hidden, otherPeers = 0, isMetered = false } = options;
   const time = new Time();
   const random = randomFrom(seed + 0.5);
   const memories = [new MemoryBudget(memoryBytes), new MemoryBudget(memoryBytes)] as const;
@@ -128,10 +118,9 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
       const fail = () => done({ error: `${to}: no answer` });
       const address = host === owner ? (localAddress ?? "10.0.0.1") : to;
       const wire = wires.find(({ addresses }) => addresses.includes(address));
-      if (wire === undefined || hidden === 1 - host || (kind === "line" && version === 2))
-        return time.after(HANDSHAKE_MS, fail);
+      if (wire === undefined || hidden === 1 - host) return time.after(HANDSHAKE_MS, fail);
       const addresses = owner === 0 ? ([address, FAR_ADDRESS] as const) : ([FAR_ADDRESS, address] as const);
-      const pair = connectionPair({ ...wire, time, count, kind, version, addresses });
+      const pair = connectionPair({ ...wire, time, count, kind, addresses });
       const [near, far] = host === 0 ? pair : [pair[1], pair[0]];
       const stopTimer = time.after(HANDSHAKE_MS, () => {
         near.close("");

@@ -1,5 +1,4 @@
 import { createHash } from "node:crypto";
-import { capabilitiesOf, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Clock } from "../../../../src/pegasus/flows/clock.ts";
 import type { PeerLink, Receiver } from "../../../../src/pegasus/flows/lane.ts";
 import type { AuthenticatedSocket, LinkHandlers, LinkKind } from "../../../../src/pegasus/peers/network.ts";
@@ -12,6 +11,8 @@ export interface Line {
    * connection.
    */
   readonly isLost?: () => boolean;
+  /** Whether the links report no loss, so that the session opens no message channels. */
+  readonly hidesLoss?: boolean;
   readonly roundTripMs: number;
   readonly mbit: number;
   /** The directions in which nothing arrives: 0 from the entry, 1 from the exit. */
@@ -61,7 +62,6 @@ export interface Wire {
   readonly freeAt: number[];
   readonly count: { bytes: number };
   readonly kind: LinkKind;
-  readonly version: LinkVersion;
   /** The entry's address and the exit's address. */
   readonly addresses: readonly [string, string];
 }
@@ -108,10 +108,9 @@ export function connectionPair(wire: Wire) {
       remoteAddress,
       isRelayed: false,
       segments: { sent: 0, resent: 0 },
-      capabilities: capabilitiesOf(wire.version),
       roundTripMs: line.roundTripMs,
       writeBytes: 32 * 1024,
-      hasLostPackets: line.isLost !== undefined,
+      hasLostPackets: line.isLost !== undefined && line.hidesLoss !== true,
       write: (bytes, written = () => {}) => {
         if (!isOpen) return;
         const copy = Buffer.from(bytes);

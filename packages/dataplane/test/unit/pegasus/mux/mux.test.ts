@@ -1,5 +1,4 @@
 import { describe, expect, test } from "vitest";
-import { capabilitiesOf } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Deferral } from "../../../../src/pegasus/flows/clock.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
@@ -20,11 +19,9 @@ import {
 import { FrameDecoder } from "../../../../src/pegasus/frames/frame-decoder.ts";
 import { createPair, filled, PATH, record, request } from "./pair.ts";
 
-const VERSIONS = [4, 2] as const;
-
-describe.each(VERSIONS)("a mux of version %i", (version) => {
+describe("a mux", () => {
   test("carries bytes in both directions, ends each separately and then forgets the flow", () => {
-    const { dialler, dialled, open, run } = createPair({ version });
+    const { dialler, dialled, open, run } = createPair();
     const { entry, exit } = open();
     expect(exit.flow.request).toEqual(request);
     exit.flow.accept();
@@ -46,7 +43,7 @@ describe.each(VERSIONS)("a mux of version %i", (version) => {
   });
 
   test("sends data after the OPEN without waiting for the ACCEPT", () => {
-    const { dialler, run, writes } = createPair({ version });
+    const { dialler, run, writes } = createPair();
     const before = writes.length;
     const flow = dialler.open(request);
     record(flow, true);
@@ -56,7 +53,7 @@ describe.each(VERSIONS)("a mux of version %i", (version) => {
   });
 
   test("sends as much as the window allows and then waits for credit", () => {
-    const { open, run } = createPair({ version, consume: false });
+    const { open, run } = createPair({ consume: false });
     const { entry, exit } = open();
     expect(entry.flow.write(Buffer.alloc(INITIAL_WINDOW_BYTES * 2))).toBe(false);
     run();
@@ -68,7 +65,7 @@ describe.each(VERSIONS)("a mux of version %i", (version) => {
   });
 
   test("continues a flow while the reader of another one is stalled", () => {
-    const { open, run } = createPair({ version, consume: false });
+    const { open, run } = createPair({ consume: false });
     const stalled = open();
     stalled.entry.flow.write(Buffer.alloc(10 * INITIAL_WINDOW_BYTES));
     run();
@@ -84,7 +81,7 @@ describe.each(VERSIONS)("a mux of version %i", (version) => {
   });
 
   test("sends a small flow between the frames of a bulk flow", () => {
-    const { open, run, writes } = createPair({ version });
+    const { open, run, writes } = createPair();
     const bulk = open();
     const small = open();
     bulk.entry.flow.write(Buffer.alloc(INITIAL_WINDOW_BYTES));
@@ -97,7 +94,7 @@ describe.each(VERSIONS)("a mux of version %i", (version) => {
   });
 
   test("delivers a reset with its reason, and both sides forget the flow", () => {
-    const { dialler, dialled, open, run } = createPair({ version });
+    const { dialler, dialled, open, run } = createPair();
     const { entry, exit } = open();
     entry.flow.write(filled(1000));
     exit.flow.reset("connect_refused");
@@ -112,7 +109,7 @@ describe.each(VERSIONS)("a mux of version %i", (version) => {
     for (const ofEntry of actions) {
       for (const ofExit of actions) {
         for (const then of actions) {
-          const { dialler, dialled, open, run } = createPair({ version });
+          const { dialler, dialled, open, run } = createPair();
           const { entry, exit } = open();
           const act = (flow: Flow, action: (typeof actions)[number]) => {
             if (action === "write") flow.write(filled(200_000));
@@ -137,7 +134,7 @@ describe.each(VERSIONS)("a mux of version %i", (version) => {
   });
 
   test("resets its flows when it is closed", () => {
-    const { dialler, open, run } = createPair({ version });
+    const { dialler, open, run } = createPair();
     const { entry } = open();
     dialler.close();
     run();
@@ -145,26 +142,13 @@ describe.each(VERSIONS)("a mux of version %i", (version) => {
   });
 
   test("refuses flows above the limit", () => {
-    const { dialler, run } = createPair({ version });
+    const { dialler, run } = createPair();
     for (let at = 0; at < MAX_FLOWS; at++) record(dialler.open(request), true);
     run();
     const last = record(dialler.open(request), true);
     run();
     expect(last.told).toEqual(["reset overloaded"]);
   }, 30_000);
-});
-
-test("a mux resets the flow with the most unread data if too much from a peer of version 2 waits for readers", () => {
-  const { open, run } = createPair({ version: 2, consume: false });
-  const piece = Buffer.alloc(INITIAL_WINDOW_BYTES);
-  const flows = Array.from({ length: 700 }, () => open());
-  for (const { entry } of flows) entry.flow.write(piece);
-  run();
-  const isReset = ({ entry, exit }: (typeof flows)[number]) =>
-    entry.told.includes("reset overloaded") && exit.told.includes("reset overloaded");
-  const given = flows.filter(isReset).length;
-  expect(given).toBeGreaterThanOrEqual(700 - 512);
-  expect(given).toBeLessThan(250);
 });
 
 test("flows that wait for a link read little when the worker is short of memory, and none is reset", () => {
@@ -178,7 +162,7 @@ test("flows that wait for a link read little when the worker is short of memory,
 });
 
 /** One side of a session. Its channel accepts every write, and the test runs the deferred tasks. */
-async function createEnd(role: "dialler" | "dialled", version: 2 | 4) {
+async function createEnd(role: "dialler" | "dialled") {
   const deferred: { until: Deferral; task: () => void }[] = [];
   const writes: Buffer[] = [];
   const opened: Flow[] = [];
@@ -209,11 +193,9 @@ async function createEnd(role: "dialler" | "dialled", version: 2 | 4) {
     await Promise.resolve();
     return Buffer.concat(writes.slice(before));
   };
-  if (version > 2) {
-    mux.begin(capabilitiesOf(version));
-    receiverOf(mux)(encodePool({ bytes: INITIAL_WINDOW_BYTES, startWindow: INITIAL_WINDOW_BYTES }));
-    await runUntil("turn");
-  }
+  mux.begin();
+  receiverOf(mux)(encodePool({ bytes: INITIAL_WINDOW_BYTES, startWindow: INITIAL_WINDOW_BYTES }));
+  await runUntil("turn");
   const untils = () => deferred.map(({ until }) => until);
   return { mux, opened, runUntil, untils, receive: receiverOf(mux) };
 }
@@ -224,17 +206,14 @@ function receiverOf(mux: Mux) {
 }
 
 const WINDOWS = { fromOpener: INITIAL_WINDOW_BYTES, toOpener: INITIAL_WINDOW_BYTES };
-/** Encodes the frame that opens a flow: START, or OPEN in version 2. */
-const openingOf = (version: 2 | 4) => (id: number) => encodeOpen(id, request, version === 2 ? undefined : WINDOWS);
+const opening = (id: number) => encodeOpen(id, request, WINDOWS);
 
 const dataOf = (flowId: number, text: string) =>
   Buffer.concat([encodeDataHeader(flowId, 0, text.length), Buffer.from(text)]);
 
-describe.each(VERSIONS)("a mux of version %i sends", (version) => {
-  const opening = openingOf(version);
-
+describe("a mux sends", () => {
   test("an OPEN a turn later, together with the client's first data", async () => {
-    const { mux, runUntil, untils } = await createEnd("dialler", version);
+    const { mux, runUntil, untils } = await createEnd("dialler");
     const flow = mux.open(request);
     expect(untils()).toEqual(["next_turn"]);
     flow.write(Buffer.from("hello"));
@@ -243,7 +222,7 @@ describe.each(VERSIONS)("a mux of version %i sends", (version) => {
   });
 
   test("the bytes of several flows in one write at the end of the turn", async () => {
-    const { mux, runUntil, untils } = await createEnd("dialler", version);
+    const { mux, runUntil, untils } = await createEnd("dialler");
     const one = mux.open(request);
     const other = mux.open(request);
     await runUntil("next_turn");
@@ -254,7 +233,7 @@ describe.each(VERSIONS)("a mux of version %i sends", (version) => {
   });
 
   test("an ACCEPT together with the data that follows it", async () => {
-    const { receive, opened, runUntil } = await createEnd("dialled", version);
+    const { receive, opened, runUntil } = await createEnd("dialled");
     receive(opening(1));
     opened[0]?.accept();
     opened[0]?.write(Buffer.from("pong"));
@@ -263,7 +242,7 @@ describe.each(VERSIONS)("a mux of version %i sends", (version) => {
   });
 
   test("an ACCEPT alone if no data follows for a few milliseconds", async () => {
-    const { receive, opened, runUntil, untils } = await createEnd("dialled", version);
+    const { receive, opened, runUntil, untils } = await createEnd("dialled");
     receive(opening(1));
     opened[0]?.accept();
     expect(untils()).toEqual(["delayed"]);
@@ -271,7 +250,7 @@ describe.each(VERSIONS)("a mux of version %i sends", (version) => {
   });
 
   test("a refusal by the destination at once, and a cancellation by the client later", async () => {
-    const { receive, opened, runUntil } = await createEnd("dialled", version);
+    const { receive, opened, runUntil } = await createEnd("dialled");
     receive(Buffer.concat([opening(1), opening(2)]));
     opened[0]?.reset("cancelled");
     expect(await runUntil("delayed")).toEqual(encodeReset(1, "cancelled"));
@@ -280,8 +259,7 @@ describe.each(VERSIONS)("a mux of version %i sends", (version) => {
   });
 });
 
-describe.each(VERSIONS)("a mux of version %i refuses", (version) => {
-  const opening = openingOf(version);
+describe("a mux refuses", () => {
   const opened = opening(1);
   const data = (flowId: number, offset: number, length: number) =>
     Buffer.concat([encodeDataHeader(flowId, offset, length), Buffer.alloc(length)]);
@@ -294,7 +272,7 @@ describe.each(VERSIONS)("a mux of version %i refuses", (version) => {
       onStuck,
       ...(onOpen === undefined ? {} : { onOpen }),
     });
-    mux.begin(capabilitiesOf(version));
+    mux.begin();
     return mux;
   };
 
@@ -349,9 +327,9 @@ describe.each(VERSIONS)("a mux of version %i refuses", (version) => {
   });
 });
 
-describe.each(VERSIONS)("several channels of version %i", (version) => {
+describe("several channels", () => {
   test("pause their flows if one stalls, before so much waits that a flow is reset", () => {
-    const { open, run, dialled } = createPair({ version, channels: 2 });
+    const { open, run, dialled } = createPair({ channels: 2 });
     const flows = Array.from({ length: 4 }, () => open());
     // The first frame of each flow never arrives.
     const receive = dialled.receive.bind(dialled);
@@ -370,7 +348,7 @@ describe.each(VERSIONS)("several channels of version %i", (version) => {
       seed = (seed * 1103515245 + 12345) % 2 ** 31;
       return seed % count;
     };
-    const { open, run, writes } = createPair({ version, channels: 3 });
+    const { open, run, writes } = createPair({ channels: 3 });
     const { entry, exit } = open();
     exit.flow.accept();
     run();
@@ -388,7 +366,7 @@ describe.each(VERSIONS)("several channels of version %i", (version) => {
   });
 
   test("keep the first one for small flows", () => {
-    const { open, run, writes } = createPair({ version, channels: 2 });
+    const { open, run, writes } = createPair({ channels: 2 });
     const bulk = open();
     const small = open();
     bulk.exit.flow.accept();

@@ -1,5 +1,4 @@
 import { parseAddress } from "../../../../src/base/addresses/cidr.ts";
-import { capabilitiesOf, LINK_VERSIONS, type LinkVersion } from "../../../../src/compat/pegasus/link-capabilities.ts";
 import type { Flow, FlowHandler } from "../../../../src/pegasus/flows/flow.ts";
 import { FIRST_MESSAGE_CHANNEL, roleOf } from "../../../../src/pegasus/flows/lane.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
@@ -44,11 +43,9 @@ export function record(flow: Flow, consume: boolean) {
   return { flow, told, read, received: () => Buffer.concat(bytes) };
 }
 
-export const PATH = { nowMs: () => 0, roundTripMs: () => 100, after: () => () => {} };
+export const PATH = { nowMs: () => 0, roundTripMs: () => 100 };
 
 export interface PairOptions {
-  /** The link protocol version. Defaults to the current version. */
-  readonly version?: LinkVersion;
   readonly consume?: boolean;
   /** The first channel, and the others for bulk data. */
   readonly channels?: number;
@@ -61,13 +58,7 @@ export interface PairOptions {
 
 /** Two muxes, and channels that carry one write at a time when `run` is called. */
 export function createPair(options: PairOptions = {}) {
-  const {
-    version = LINK_VERSIONS[0],
-    consume = true,
-    channels = 1,
-    messageChannels = 0,
-    memoryBytes = 256 * 1024 * 1024,
-  } = options;
+  const { consume = true, channels = 1, messageChannels = 0, memoryBytes = 256 * 1024 * 1024 } = options;
   const tasks: (() => void)[] = [];
   const writes: { to: "dialler" | "dialled"; channel: number; bytes: Buffer }[] = [];
   /** The channel of each write that has counted as interactive. */
@@ -123,7 +114,7 @@ export function createPair(options: PairOptions = {}) {
   const run = (nextOf: (count: number) => number = () => 0) => {
     while (tasks.length > 0) tasks.splice(nextOf(tasks.length), 1)[0]?.();
   };
-  for (const mux of [dialler, dialled]) mux.begin(capabilitiesOf(version));
+  for (const mux of [dialler, dialled]) mux.begin();
   run();
   const open = (more: Partial<OpenRequest> = {}) => {
     const entry = record(dialler.open({ ...request, ...more }), consume);

@@ -37,10 +37,6 @@ describe.each([
   test("the usual window on a slow path", () => {
     expect(sentBy(pairOn(20_000))).toBe(INITIAL_WINDOW_BYTES);
   });
-
-  test.each([6, 5, 2] as const)("the usual window in version %i", (version) => {
-    expect(sentBy(pairOn(2 * MB, { version }))).toBe(INITIAL_WINDOW_BYTES);
-  });
 });
 
 test("a flow that the exit has not accepted keeps the usual window", () => {

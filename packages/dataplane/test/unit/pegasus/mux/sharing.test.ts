@@ -1,7 +1,4 @@
-/**
- * Tests the multiplexer features that only the current link protocol has: START, the credit pool, HOLD and message
- * channels.
- */
+/** Tests how a mux shares its memory and its channels between flows. */
 import { describe, expect, test } from "vitest";
 import type { MuxFlow } from "../../../../src/pegasus/flows/mux-flow.ts";
 import {
@@ -9,7 +6,6 @@ import {
   encodeReturn,
   type Frame,
   INITIAL_WINDOW_BYTES,
-  type OpenRequest,
   ProtocolError,
 } from "../../../../src/pegasus/frames/frame.ts";
 import { FrameDecoder } from "../../../../src/pegasus/frames/frame-decoder.ts";
@@ -27,12 +23,8 @@ function framesTo(side: "dialler" | "dialled", writes: Pair["writes"]): (Frame &
   return frames;
 }
 
-test.each([
-  [4, [46, 61]],
-  [2, [undefined, undefined]],
-] as const)("in version %i, the exit gets %j as DSCP and hop limit", (version, expected) => {
-  const { dscp, hopLimit } = createPair({ version }).open({ dscp: 46, hopLimit: 61 }).exit.flow.request as OpenRequest;
-  expect([dscp, hopLimit]).toEqual(expected);
+test("the exit gets the client's DSCP and hop limit", () => {
+  expect(createPair().open({ dscp: 46, hopLimit: 61 }).exit.flow.request).toMatchObject({ dscp: 46, hopLimit: 61 });
 });
 
 test("an answer fills the first channel's congestion window, and only the rest takes a bulk channel", () => {
@@ -81,7 +73,7 @@ describe("the pool of credit", () => {
   test("starts new flows with smaller windows, and holds stalled ones, when memory is short", () => {
     const { writes } = stall();
     const windows = framesTo("dialled", writes).flatMap((frame) =>
-      frame.type === "open" ? [frame.windows?.fromOpener] : [],
+      frame.type === "open" ? [frame.windows.fromOpener] : [],
     );
     expect(windows[0]).toBe(INITIAL_WINDOW_BYTES);
     expect(windows.at(-1)).toBeLessThan(INITIAL_WINDOW_BYTES);
