@@ -194,19 +194,11 @@ export class PathProbes {
     if (type === "answer") this.#pathByPeer.get(peerId)?.receive(size, performance.now());
     else if (knownOffer === undefined) this.#send(Buffer.alloc(packet.length, MESSAGE_TYPE.answer), address);
     else this.#send(smallMessage("answer", this.offers.of(peerId)), address);
-    if (size === SMALL && type === "probe") this.#pathByPeer.get(peerId)?.notePeerProbe(performance.now());
-    if (size === SMALL) this.#compareOffers(peerId, address, knownOffer);
-    if (isAsking) this.#options.onAsked?.(peerId);
-  }
-
-  /** @param knownOffer undefined if the peer takes no plain packets, even if it has offered to before. */
-  #compareOffers(peerId: string, address: string, knownOffer: number | undefined): void {
-    if (knownOffer === undefined) {
-      this.#hear(peerId, []);
-      return;
-    }
+    if (knownOffer === undefined) return;
+    if (type === "probe") this.#pathByPeer.get(peerId)?.notePeerProbe(performance.now());
     const correction = this.offers.correctionFor(peerId, knownOffer);
     if (correction !== undefined) this.#send(offerMessage(correction), address);
+    if (isAsking) this.#options.onAsked?.(peerId);
   }
 
   #hear(peerId: string, networks: readonly string[]): void {

@@ -9,7 +9,7 @@ export type ProbeMessage =
       readonly type: "probe" | "answer";
       /** Whether the sender asks the receiver to check its side of the path. */
       readonly isAsking: boolean;
-      /** The digest of the receiver's offer as the sender knows it. Undefined if the sender does not use offers. */
+      /** The digest of the receiver's offer as the sender knows it. Undefined in a test of the MTU. */
       readonly knownOffer: number | undefined;
     }
   /** The networks from which the sender takes the receiver's plain packets. */
@@ -47,12 +47,10 @@ export function parseMessage(packet: Buffer): ProbeMessage | undefined {
   const [type, flags = 0] = packet;
   if (type === MESSAGE_TYPE.offer) return parseOffer(packet);
   if (type !== MESSAGE_TYPE.probe && type !== MESSAGE_TYPE.answer) return undefined;
-  const hasDigest = packet.length === SMALL_BYTES && (flags & FLAG.digest) !== 0;
-  return {
-    type: type === MESSAGE_TYPE.probe ? "probe" : "answer",
-    isAsking: hasDigest && (flags & FLAG.asking) !== 0,
-    knownOffer: hasDigest ? packet.readUInt32BE(2) : undefined,
-  };
+  const name = type === MESSAGE_TYPE.probe ? "probe" : "answer";
+  if (packet.length > SMALL_BYTES) return { type: name, isAsking: false, knownOffer: undefined };
+  if (packet.length < SMALL_BYTES || (flags & FLAG.digest) === 0) return undefined;
+  return { type: name, isAsking: (flags & FLAG.asking) !== 0, knownOffer: packet.readUInt32BE(2) };
 }
 
 function parseOffer(packet: Buffer): ProbeMessage | undefined {

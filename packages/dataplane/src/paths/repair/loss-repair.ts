@@ -176,8 +176,7 @@ export class LossRepair {
       const now = performance.now();
       const span = repair.loss.receive({ number, delayMs: now - sentAt, counts }, tunnelSent, now);
       if (span !== undefined) this.#modelOf(peerId)?.loss.noteProbes(sizeOf(span), span.lost, now);
-      if (tunnelSent !== undefined && counts !== undefined)
-        repair.sparseProbes.noteMissing(tunnelSent - counts.tunnel, now);
+      if (tunnelSent !== undefined) repair.sparseProbes.noteMissing(tunnelSent - counts.tunnel, now);
       this.#probe(path, now);
     });
   }

@@ -115,7 +115,7 @@ export class PathLoss {
   /** Whether duplicates help, and the peer accepts them. */
   get needsDuplicates(): boolean {
     const helps = this.#phase.name === "lossy" || this.#phase.name === "unprobed";
-    return helps && this.#history.latest?.counts?.isBackup !== true;
+    return helps && this.#history.latest?.counts.isBackup !== true;
   }
 
   /** The loss rate and the delays that the probes have measured. */
@@ -127,14 +127,6 @@ export class PathLoss {
   isBusy(now: number): boolean {
     const hasLinks = now - this.#seenAt.link < PATH_LOSS_TIMING.sampleLastsMs;
     return this.#isTunnelBusy(now) || (hasLinks && this.activity.isBusy("links", now));
-  }
-
-  /** Records whether the tunnel's endpoint has this address. */
-  noteTunnel(carriesTunnel: boolean, now: number): void {
-    this.carriesTunnel = carriesTunnel;
-    // If the peer does not count the tunnel's packets, only a burst can find their loss.
-    const { latest } = this.#history;
-    if (latest !== undefined && latest.counts === undefined && this.#isTunnelBusy(now)) this.#suspect(now);
   }
 
   noteLink(link: LinkMeasure, now: number): void {
@@ -211,8 +203,7 @@ export class PathLoss {
     const phase = this.#phase;
     if (phase.name === "measuring") phase.denseFrom ??= this.#lastProbe.number + 1;
     if (phase.name === "clean") {
-      const isCounted = tunnelSent !== undefined && answer.counts !== undefined;
-      if (isCounted && phase.tunnel.compare(tunnelSent - answer.counts.tunnel)) this.#suspect(now);
+      if (tunnelSent !== undefined && phase.tunnel.compare(tunnelSent - answer.counts.tunnel)) this.#suspect(now);
     } else if (phase.name === "measuring" || phase.name === "lossy") {
       if (this.#headroom.isOverloaded) this.#backOff(now);
       else if (typical && phase.name === "measuring") this.#measure(phase, typical, now);

@@ -9,8 +9,7 @@ export interface ProbeAnswer {
   readonly number: number;
   /** The round-trip time. */
   readonly delayMs: number;
-  /** Absent before 0.4. */
-  readonly counts: ProbeCounts | undefined;
+  readonly counts: ProbeCounts;
 }
 
 /** The probes after one answered probe, up to and including the next answered probe. */
@@ -112,8 +111,6 @@ export class ProbeHistory {
 
 function lostBetween(before: ProbeAnswer, after: ProbeAnswer): number {
   const sent = after.number - before.number;
-  // Without the peer's counts, assume that both directions lose equally.
-  if (before.counts === undefined || after.counts === undefined) return (sent - 1) / 2;
   const arrived = after.counts.probes - before.counts.probes;
   // Any other difference means that the peer's counter was reset.
   return arrived > 0 && arrived <= sent ? sent - arrived : 0;

@@ -69,7 +69,7 @@ export class RepairedPath {
    * @param carriesTunnel whether the tunnel's endpoint has this address.
    */
   survey(carriesTunnel: boolean, now: number): void {
-    this.loss.noteTunnel(carriesTunnel, now);
+    this.loss.carriesTunnel = carriesTunnel;
     const { at, downloadBytes, duplicateBytes } = this.#sinceSurvey;
     const elapsedMs = Math.max(1, now - at);
     const { standingQueueMs } = this.loss.measured;

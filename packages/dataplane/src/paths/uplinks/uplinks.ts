@@ -132,14 +132,12 @@ export class Uplinks {
     return this.#options.uplinkSettings.some(({ name, isBackup }) => isBackup && hasAddress(name));
   }
 
-  /**
-   * Sends a probe on the best uplink, unless that uplink is a backup. The answer may have the peer's counts.
-   */
-  measure(request: Omit<UdpProbe, "from">, answered: (counts: ProbeCounts | undefined) => void): void {
+  /** Sends a probe on the best uplink, unless that uplink is a backup. Calls `answered` with the peer's counts. */
+  measure(request: Omit<UdpProbe, "from">, answered: (counts: ProbeCounts) => void): void {
     const from = sourceFor(this.usable[0], request.to.address);
     if (this.isBackup() || (from === undefined && this.#names.length > 0)) return;
     const probe = { ...request, isCounted: true, ...(from === undefined ? {} : { from }) };
-    this.#probes.ask(probe, (_, counts) => answered(counts));
+    this.#probes.ask(probe, (_, counts) => counts && answered(counts));
   }
 
   /** @param count the packets that the tunnel has received from the peer at an endpoint. */

@@ -9,8 +9,8 @@ import type { RouteTable } from "../contract/route-table.ts";
  * Decides which packets travel in plain WireGuard, without VXLAN. WireGuard identifies a peer by a packet's address, so
  * a packet between networks is plain if each of its addresses belongs to one gateway alone. Pure.
  *
- * Two gateways may have different plans for a moment, and one of them may know only VXLAN. Each therefore tells the
- * other which sources it is ready for, and sends plain packets only from the sources that it was told.
+ * Two gateways may have different plans for a moment. Each therefore tells the other which sources it is ready for, and
+ * sends plain packets only from the sources that it was told.
  */
 
 /** The networks of one peer, as CIDRs. */

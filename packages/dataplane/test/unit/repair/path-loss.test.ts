@@ -27,7 +27,6 @@ test.each<[string, Wan]>([
   ["random loss", { ...CLEAN, loss: 0.03 }],
   ["rare loss", { ...CLEAN, loss: 0.002 }],
   ["a full queue", { ...CLEAN, foreignQueue: () => ({ ms: 60, isFull: true }) }],
-  ["a 0.3 peer", { ...CLEAN, peer: "0.3" }],
   ["blocked UDP", { ...LOSSY, peer: "blocks UDP" }],
 ])("with %s, probes cost less than half of the traffic at any rate", (_, wan) => {
   for (const via of ["tunnel", "link"] as const)
@@ -94,7 +93,6 @@ test.each<[string, Wan]>([
 });
 
 test.each<[string, Wan, Flow]>([
-  ["towards a 0.3 peer", { ...LOSSY, peer: "0.3" }, CALL],
   ["where UDP does not pass", { ...LOSSY, peer: "blocks UDP" }, REQUESTS],
   ["beside a download", { ...LOSSY, foreignQueue: (now) => ({ ms: now % 400 < 100 ? 20 : 5, isFull: false }) }, CALL],
   ["behind a policer with room", { ...LOSSY, bottleneck: { kind: "policer", bytesPerMs: 125, depthMs: 100 } }, CALL],

@@ -24,7 +24,7 @@ export interface Wan {
   readonly bottleneck?: Bottleneck;
   /** The queue that cross traffic builds. While the queue is full, it drops a fifth of the packets. */
   readonly foreignQueue?: (now: number) => { readonly ms: number; readonly isFull: boolean };
-  readonly peer?: "0.3" | "on its backup" | "blocks UDP";
+  readonly peer?: "on its backup" | "blocks UDP";
 }
 
 export interface Flow {
@@ -206,7 +206,7 @@ export class SimulatedPath {
     this.#peerCounts.probes += 1;
     this.#tally.probeBytes += ANSWER_BYTES;
     if (this.#random("answers") < returnLoss) return;
-    const counts = peer === "0.3" ? undefined : { ...this.#peerCounts, isBackup: peer === "on its backup" };
+    const counts = { ...this.#peerCounts, isBackup: peer === "on its backup" };
     const tunnelSent = this.path.watchesTunnel ? this.#tunnel.packetsOut : undefined;
     const answer = { number, delayMs: roundTripMs + queueMs + this.#random("delays"), counts };
     this.#after(roundTripMs + queueMs, () => this.path.loss.receive(answer, tunnelSent, this.#now));

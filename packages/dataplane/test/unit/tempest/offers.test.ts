@@ -21,17 +21,15 @@ describe("the messages inside the tunnel", () => {
     });
   });
 
-  test.each([
-    ["a probe of one byte", "01"],
-    ["the echo of a small probe", "020202020202"],
-    ["a large probe", "01".repeat(1372)],
-  ])("show no digest in %s", (_name, hex) => {
-    expect(parseMessage(Buffer.from(hex, "hex"))).toMatchObject({ knownOffer: undefined, isAsking: false });
+  test("show no digest in a large probe", () => {
+    expect(parseMessage(Buffer.alloc(1372, 1))).toEqual({ type: "probe", knownOffer: undefined, isAsking: false });
   });
 
   test.each([
     ["an empty datagram", ""],
     ["an unknown type", "09"],
+    ["a truncated probe", "0180"],
+    ["a small answer without a digest", "020202020202"],
     ["a truncated network", "03180a01"],
     ["a prefix that is too long", "03210a01000000"],
     ["host bits", "03090aff"],

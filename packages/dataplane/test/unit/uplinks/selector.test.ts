@@ -15,7 +15,7 @@ function settled(seed: number, second: Partial<SimulatedLine> = {}, peers: Simul
 
 describe.each(SEEDS)("the choice of an uplink, seed %i", (seed) => {
   it.each([false, true])("leaves a dead line at once, and returns later (backup: %s)", (isBackup) => {
-    const { world, fibre } = settled(seed, { isBackup }, [{ isDead: true }, {}, { isOld: true }, {}]);
+    const { world, fibre } = settled(seed, { isBackup }, [{ isDead: true }, {}, { blocksUdp: true }, {}]);
     fibre.isDead = true;
     expect(world.run(5_000, () => world.best === "lte")).toBeLessThanOrEqual(isBackup ? 360 : 260);
     expect(world.selector.usable.map(({ name }) => name)).toEqual(["lte"]);
@@ -87,14 +87,14 @@ describe("an uplink", () => {
   });
 
   it("is judged by TCP if no peer answers UDP", () => {
-    const { world, fibre } = settled(1, {}, [{ isOld: true }]);
+    const { world, fibre } = settled(1, {}, [{ blocksUdp: true }]);
     expect(world.states).toEqual(["up", "up"]);
     fibre.isDead = true;
     expect(world.run(MINUTE_MS, () => world.best === "lte")).toBeLessThan(5_000);
   });
 
   it("is not chosen for a peer that answers only on another one", () => {
-    const { world } = settled(1, {}, [{}, { onlyFrom: "lte" }, { isOld: true }]);
+    const { world } = settled(1, {}, [{}, { onlyFrom: "lte" }, { blocksUdp: true }]);
     world.run(30_000);
     expect(["0", "1", "2"].map((peer) => world.selector.uplinkTo(peer, world.now))).toEqual([
       "fibre",
@@ -117,7 +117,7 @@ describe("an idle backup", () => {
   it.each([
     ["one peer", [{}]],
     ["a hundred peers", Array.from({ length: 100 }, () => ({}))],
-    ["old peers", [{ isOld: true }]],
+    ["peers that block UDP", [{ blocksUdp: true }]],
     ["dead peers", [{ isDead: true }]],
   ])("gets less than 50 MB a month with %s", (_, peers) => {
     const { world, fibre } = settled(1, { isBackup: true }, peers);

@@ -15,8 +15,8 @@ export interface SimulatedLine {
 
 export interface SimulatedPeer {
   isDead?: boolean;
-  /** Whether the peer ignores UDP probes. */
-  isOld?: boolean;
+  /** Whether the peer's firewall drops UDP probes. */
+  blocksUdp?: boolean;
   /** The peer answers nothing before this time, and then answers everything that was queued. */
   busyUntil?: number;
   /** The only uplink that the peer's NAT admits. */
@@ -75,7 +75,7 @@ export class SimulatedLines {
     if (line === undefined || peer === undefined) return;
     this.bytesByLine.set(line.name, (this.bytesByLine.get(line.name) ?? 0) + (kind === "udp" ? 188 : 360));
     if (line.isDead || peer.isDead || (peer.onlyFrom ?? line.name) !== line.name) return;
-    if ((kind === "udp" && (line.blocksUdp || peer.isOld)) || this.random.next() < (line.loss ?? 0)) return;
+    if ((kind === "udp" && (line.blocksUdp || peer.blocksUdp)) || this.random.next() < (line.loss ?? 0)) return;
     const oneWayMs = (line.rttMs + this.random.next() * (line.jitterMs ?? 2)) / 2;
     const at = Math.max(this.now + oneWayMs, peer.busyUntil ?? 0) + oneWayMs;
     this.#answers.push({ at, take: () => this.selector[kind].receive(probe, at) });
