@@ -2,7 +2,6 @@ export { forbiddenKindOf } from "./base/addresses/forbidden-addresses.ts";
 export { lastCrashIn, recordCrashes } from "./base/linux/last-crash.ts";
 export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./base/linux/log.ts";
 export type { ActivityReport } from "./base/path-reports.ts";
-export type { ObservedChange } from "./compat/exports/watch.ts";
 export {
   FLOW_SIDES,
   type FlowGap,
@@ -37,8 +36,7 @@ export {
 } from "./plan/contract/plan.ts";
 export { atOtherSites, atThisSite, type RouteTable, routeTableOf } from "./plan/contract/route-table.ts";
 export { UPLINK_STATES, type UplinkObservation } from "./plan/contract/uplinks.ts";
-export { connectDataplane } from "./program/control/connect.ts";
-export type { DataplaneClient } from "./program/control/control-client.ts";
+export { connectDataplane, type DataplaneClient } from "./program/control/control-client.ts";
 export { ControlError } from "./program/control/control-protocol.ts";
 
 /** Loads sd_notify(3) on demand, because it needs a native module. */

@@ -8,7 +8,6 @@ import { kernelReceiveTuning } from "../base/linux/netlink/receive-tuning.ts";
 import { kernelSetCounters } from "../base/linux/netlink/set-counters.ts";
 import { createRunner, runnerInside } from "../base/linux/runner.ts";
 import { procSysctls } from "../base/linux/sysctl.ts";
-import { removeFormerPolicies } from "../compat/kernel/xfrm-policies.ts";
 import type { KernelAccess } from "../kernel/reconcile/namespace-writer.ts";
 
 /** Returns access to the real kernel: in the inner namespace if one is given, otherwise in the host's namespace. */
@@ -31,7 +30,6 @@ export function kernelAccess(namespace?: InnerNamespace): KernelAccess {
     setCounters: (table, set) => within(() => setCounters(table, set)),
     readTable: (name) => within(() => readTable(name)),
     deleteFlows: kernelConntrack(within),
-    removeFormerPolicies: () => within(removeFormerPolicies),
     sysctls: procSysctls(within),
     tuneReceiving: (links) => within(() => tuneReceiving(links)),
   };

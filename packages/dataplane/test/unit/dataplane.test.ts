@@ -60,7 +60,6 @@ async function start(runner: MemoryRunner, more: Partial<DataplaneOptions> = {})
     changeWatch: { hasChanged: () => true },
     setCounters: () => [],
     readTable: () => undefined,
-    removeFormerPolicies: () => {},
     deleteFlows: async () => 0,
     htbCounters: { read: () => new Map() },
     sysctls: memorySysctls({}),

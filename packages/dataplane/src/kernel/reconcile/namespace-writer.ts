@@ -30,7 +30,6 @@ export interface KernelAccess {
   readonly setCounters: SetCounters;
   readonly readTable: ReadTable;
   readonly deleteFlows: DeleteFlows;
-  readonly removeFormerPolicies: () => void;
   readonly sysctls: Sysctls;
   readonly tuneReceiving: TuneReceiving;
 }

@@ -154,7 +154,6 @@ export class Reconciler {
     const wasGuarded = before ? hasTraffic(before.plan) : this.#options.generation.hasTable(NFT_TABLE) === true;
     const beforeUnguarded = wasGuarded && !hasTraffic(plan) ? () => this.#deleteOutdatedFlows() : undefined;
     const applied = [await this.#host.apply(this.#withClassRates(desired.host), beforeUnguarded)];
-    if (before === undefined) this.#removeFormerPolicies();
     await saveForBoot(state, desired.host);
     await onProtected?.(desired);
     if (desired.inner !== undefined) {
@@ -266,15 +265,6 @@ export class Reconciler {
       await this.#host.table.flushSets(ANSWER_SETS);
     } catch (error) {
       log.warn({ reason: `${messageOf(error)}. Existing flows keep their old path` }, "outdated_flows_stay");
-    }
-  }
-
-  #removeFormerPolicies(): void {
-    try {
-      this.#options.removeFormerPolicies();
-    } catch (error) {
-      const reason = `${messageOf(error)}. It may block forwarded packets until the host restarts`;
-      this.#options.log.error({ reason }, "former_policy_stays");
     }
   }
 

@@ -43,16 +43,9 @@ export const workerCountsSchema = z.object({
       }),
     )
     .readonly(),
-  /** Absent before 0.5. */
-  servedLinks: z
-    .array(z.object({ peerId: z.string(), open: count, relayId: text.exactOptional() }))
-    .readonly()
-    .exactOptional(),
+  servedLinks: z.array(z.object({ peerId: z.string(), open: count, relayId: text.exactOptional() })).readonly(),
   unmatched: z.object({ flows: count, last: lastSchema.exactOptional() }),
-  /** Absent before 0.5. */
-  excessClients: z
-    .array(z.object({ address: text, resource: z.enum(SHARED_RESOURCES), at: z.number() }))
-    .exactOptional(),
+  excessClients: z.array(z.object({ address: text, resource: z.enum(SHARED_RESOURCES), at: z.number() })),
 });
 
 export type LastError = z.infer<typeof lastSchema>;

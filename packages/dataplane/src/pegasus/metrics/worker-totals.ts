@@ -12,14 +12,20 @@ export interface WorkerTotals {
   readonly latest: WorkerCounts;
 }
 
-export const NO_COUNTS: WorkerCounts = { services: [], links: [], unmatched: { flows: 0 } };
+export const NO_COUNTS: WorkerCounts = {
+  services: [],
+  links: [],
+  servedLinks: [],
+  excessClients: [],
+  unmatched: { flows: 0 },
+};
 export const NO_TOTALS: WorkerTotals = { past: NO_COUNTS, latest: NO_COUNTS };
 
 /** The totals of a slot after its worker died. */
 export function totalsAfterDeath({ past, latest }: WorkerTotals): WorkerTotals {
   const ended: WorkerCounts = {
+    ...NO_COUNTS,
     services: latest.services.map((service) => ({ ...service, flowsOpen: 0 })),
-    links: [],
     unmatched: latest.unmatched,
   };
   return { past: sumCounts([past, ended]), latest: NO_COUNTS };
@@ -27,15 +33,13 @@ export function totalsAfterDeath({ past, latest }: WorkerTotals): WorkerTotals {
 
 /** The sum over all slots. */
 export function totalOf(workers: readonly WorkerTotals[]): PegasusCounters {
-  const { services, links, unmatched } = sumCounts(workers.flatMap(({ past, latest }) => [past, latest]));
+  const { services, unmatched, ...lists } = sumCounts(workers.flatMap(({ past, latest }) => [past, latest]));
   return {
     services: services.map(({ lastRefusal, ...counts }) => ({
       ...counts,
       ...(lastRefusal === undefined ? {} : { lastRefusal: lastRefusal.text }),
     })),
-    links,
-    servedLinks: workers.flatMap(({ latest }) => latest.servedLinks ?? []),
-    excessClients: workers.flatMap(({ latest }) => latest.excessClients ?? []),
+    ...lists,
     unmatched: { flows: unmatched.flows, ...(unmatched.last === undefined ? {} : { last: unmatched.last.text }) },
   };
 }
@@ -57,6 +61,8 @@ function sumCounts(all: readonly WorkerCounts[]): WorkerCounts {
       ({ peerId }) => peerId,
       addLinks,
     ),
+    servedLinks: all.flatMap(({ servedLinks }) => servedLinks),
+    excessClients: all.flatMap(({ excessClients }) => excessClients),
     unmatched: all.map(({ unmatched }) => unmatched).reduce(addUnmatched, { flows: 0 }),
   };
 }

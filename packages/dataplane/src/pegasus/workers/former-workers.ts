@@ -6,7 +6,6 @@ import { basename, join } from "node:path";
 import { createLineReader } from "../../base/line-reader.ts";
 import { HUNG, runsEventLoop, watchForHang } from "../../base/linux/hangs.ts";
 import { DroppedValues } from "../../base/linux/plausible.ts";
-import { forFormerWorker } from "../../compat/pegasus/worker-plan.ts";
 import type { PegasusLog, PegasusPlan } from "../contract.ts";
 import { workerCountsSchema } from "../metrics/worker-counts.ts";
 import { NO_TOTALS, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
@@ -80,7 +79,7 @@ export class FormerWorkers {
    * new workers.
    */
   apply(plan: PegasusPlan): void {
-    if (this.isServing) this.#send({ type: "plan", plan: { ...plan, services: plan.services.map(forFormerWorker) } });
+    if (this.isServing) this.#send({ type: "plan", plan });
   }
 
   /** Resets all flows. Resolves when the workers have exited. */

@@ -272,7 +272,7 @@ export class WorkerPool {
         const { worker } = slot;
         const counts = await worker?.count(withLinks);
         if (counts === undefined || slot.worker !== worker) return;
-        const { links, servedLinks = [] } = withLinks ? counts : slot.totals.latest;
+        const { links, servedLinks } = withLinks ? counts : slot.totals.latest;
         slot.totals = { ...slot.totals, latest: { ...counts, links, servedLinks } };
       }),
     );

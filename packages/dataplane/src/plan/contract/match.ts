@@ -61,8 +61,6 @@ export interface RouteKind {
   /** Undefined if the routes do not restrict the destination. */
   readonly destinationLength: number | undefined;
   readonly ports: RoutePorts;
-  /** @deprecated Use `ports`. */
-  readonly byRules: boolean;
 }
 
 /** Returns the alternative routes for a packet, with the preferred route first. Skips routes that are not usable. */
@@ -231,14 +229,7 @@ function tablesFrom<S extends RoutedService>(ranked: readonly RankedRoute<S>[]):
     if (table === undefined) {
       const destinationLength = destination?.prefix;
       const sourceLength = source?.prefix;
-      table = {
-        family,
-        destinationLength,
-        sourceLength,
-        ports,
-        byRules: ports === "allowed",
-        alternativesByKey: new Map(),
-      };
+      table = { family, destinationLength, sourceLength, ports, alternativesByKey: new Map() };
       tablesByPlace[family].set(place, table);
       tables.push(table);
     }

@@ -1,7 +1,6 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../../base/addresses/cidr.ts";
 import type { TrackedFlow, Tuple } from "../../base/linux/netlink/conntrack.ts";
-import { wasMappedOnHost } from "../../compat/kernel/host-mapping.ts";
 import { type Carried, decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/host-facts.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
@@ -159,7 +158,6 @@ function outdatedOnHost(context: FlowContext): FlowTest {
     if (entry.hasLabel(LABEL.fromVeth)) {
       // A server has answered a device from another port.
       if (isLedIntoMapped(reply, context)) return false;
-      if (wasMappedOnHost(table, original)) return true;
       const legs = legsFor(original);
       // A server may answer a service's client from another port.
       const request = legs.length === 0 ? decide(table, reply, host) : undefined;

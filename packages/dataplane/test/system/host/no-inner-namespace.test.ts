@@ -4,7 +4,7 @@ import { routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-/** The privileges that the 0.2 systemd unit and container grant. */
+/** The privileges of a container without SYS_ADMIN. */
 const WITHOUT_SYS_ADMIN = ["setpriv", "--bounding-set=-sys_admin"];
 
 /** Answers with the client's address. */

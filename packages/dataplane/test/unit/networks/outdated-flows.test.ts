@@ -65,7 +65,6 @@ test.each([
   ["an answer from another port", entry("10.1.0.7 10.2.0.9", [LABEL.toVeth]), "LAN MAPPED"],
   ["a masqueraded answer", entry("10.1.0.7 10.1.0.1 10.2.0.9 10.1.0.7", [LABEL.toVeth]), "MASQUERADED"],
   ["a flow of a deleted device", entry("100.96.0.2 10.1.0.7", [LABEL.device]), ""],
-  ["one that 0.3 has mapped on the host", entry("10.2.0.9 10.201.0.7 10.1.0.7 10.2.0.9", [LABEL.fromVeth]), ""],
 ])("the host keeps %s only under the plans that would treat it the same", (_, flow, expected) => {
   expect(keptBy((plan) => stateOf(plan).outdatedFlows().host(flow))).toBe(expected);
 });
@@ -88,7 +87,7 @@ test.each([
   ["a flow out of the tunnel", IN, entry("10.2.0.9 10.1.0.7"), "LAN"],
   ["a masqueraded one", IN, entry("10.2.0.9 10.1.0.7", [LABEL.masqueraded]), "MASQUERADED"],
   ["a mapped one", IN, entry("10.2.0.9 10.201.0.7 10.1.0.7 10.2.0.9"), "MAPPED"],
-  ["one in the zone of its peer, as 0.3 has it", IN, entry("10.2.0.9 10.1.0.7", [], { zone: 1 }), ""],
+  ["one in the zone of its peer, which a service has carried", IN, entry("10.2.0.9 10.1.0.7", [], { zone: 1 }), ""],
 ])("the inner namespace keeps %s only under the plans that would treat it the same", (_, id, flow, expected) => {
   const mark = stateOf(LAN).markByService.get(id) ?? 0;
   expect(

@@ -1,9 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { formatAddress, formatCidr } from "../../../src/base/addresses/cidr.ts";
-import { forFormerWorker } from "../../../src/compat/pegasus/worker-plan.ts";
 import { decide } from "../../../src/plan/contract/decide.ts";
 import { hostFactsOf } from "../../../src/plan/contract/host-facts.ts";
-import { legsOf } from "../../../src/plan/contract/legs.ts";
 import type { ExitPolicy, NetworkPlan } from "../../../src/plan/contract/plan.ts";
 import type { HostInfo } from "../../../src/plan/desired/host-info.ts";
 import { link, PEER_B, route } from "../support/example.ts";
@@ -193,10 +191,6 @@ describe("the routes into the veth", () => {
       expect.objectContaining({ source: "192.168.9.0/24", destination: formatCidr(guests.network) }),
     );
   });
-});
-
-test("a draining worker of 0.3 still learns which legs rules apply to", () => {
-  expect(legsOf(gatewayPlan(LAN)).map(forFormerWorker)).toMatchObject([{ isFiltered: true }, { isFiltered: true }]);
 });
 
 describe("a visiting device's tunnel, at a site whose internet goes through another site", () => {

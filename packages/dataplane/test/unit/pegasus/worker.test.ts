@@ -85,6 +85,8 @@ describe("counts", () => {
       },
     ],
     links: [{ peerId: "peer_1", open: 2 }],
+    servedLinks: [],
+    excessClients: [],
     unmatched: { flows: 3 },
   });
 
