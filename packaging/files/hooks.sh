@@ -42,6 +42,17 @@ back_up() {
   esac
 }
 
+# warn_if_before_0_8 INSTALLED: the upgrade continues, because the data of every release opens.
+warn_if_before_0_8() {
+  case $1 in
+    0.[0-7].*)
+      echo "arctic: this host has $1, and the new release works only with hosts that have 0.8 or later." >&2
+      echo "  If the cluster has other hosts: upgrade to 0.8 first, on each of them. Older hosts carry no traffic with this host." >&2
+      echo "  This host keeps its data. Restart it after this upgrade, to end the processes and kernel rules that $1 has left." >&2
+      ;;
+  esac
+}
+
 # refuse_older NEW: exits if a newer version is installed.
 refuse_older() {
   installed=$(version_below "")

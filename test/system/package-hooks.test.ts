@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { hooks } from "../../packaging/scripts.ts";
+import { hooks, script } from "../../packaging/scripts.ts";
 
 const ROUTE = "only the default route leads to 10.1.0.0/24: ip route add 10.1.0.0/24 via GATEWAY";
 const FIREWALL = "the firewall drops this service's traffic";
@@ -30,13 +30,38 @@ describe("the package's upgrade", () => {
   });
 });
 
+describe("the package's installation", () => {
+  const preinst = (...args: string[]) => {
+    const withoutBackup = script("preinst").replace(hooks, () => `${hooks}\nback_up() { :; }`);
+    return spawnSync("sh", ["-c", withoutBackup, "preinst", ...args], { encoding: "utf8" });
+  };
+
+  test.each([
+    ["upgrade", "0.7.0"],
+    ["upgrade", "0.1.0"],
+    ["install", "0.6.0"],
+  ])("continues with a notice in an %s over %s", (action, version) => {
+    const { status, stderr } = preinst(action, version, "0.9.0");
+    expect(stderr).toContain(`this host has ${version}`);
+    expect(stderr).toContain("upgrade to 0.8 first");
+    expect(status).toBe(0);
+  });
+
+  test.each([[["install"]], [["upgrade", "0.8.0", "0.9.0"]], [["upgrade", "0.10.0", "0.11.0"]]])(
+    "is silent with the arguments %j",
+    (args) => {
+      expect(preinst(...args)).toMatchObject({ status: 0, stderr: "" });
+    },
+  );
+});
+
 /** Runs the last step of an upgrade under `set -e`, as the package does. `check` stands in for `arctic-dataplane`. */
 function upgrade(check: string, limitSeconds = 60) {
   const folder = mkdtempSync(join(tmpdir(), "arctic-hooks-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, "arctic-dataplane"), `#!/bin/sh\n${check}\n`, { mode: 0o755 });
   writeFileSync(join(folder, "systemctl"), "#!/bin/sh\n", { mode: 0o755 });
-  const script = `${hooks}\nset -e\nsystemd_runs() { true; }\ncheck_limit_seconds=${limitSeconds}\nstart_again`;
+  const steps = `${hooks}\nset -e\nsystemd_runs() { true; }\ncheck_limit_seconds=${limitSeconds}\nstart_again`;
   const env = { PATH: `${folder}:${process.env.PATH}` };
-  return spawnSync("sh", ["-c", script], { env, encoding: "utf8", timeout: 80_000 });
+  return spawnSync("sh", ["-c", steps], { env, encoding: "utf8", timeout: 80_000 });
 }
