@@ -1,6 +1,6 @@
 import { macFrom } from "../../base/addresses/overlay.ts";
 import type { DesiredSysctl } from "../../base/linux/sysctl.ts";
-import type { DesiredNeighbour, DesiredObjects, DesiredRoute, ServiceInterface } from "./desired.ts";
+import type { DesiredLink, DesiredNeighbour, DesiredObjects, DesiredRoute, ServiceInterface } from "./desired.ts";
 import { disableIpv6Path, familiesOf, type HostInfo } from "./host-info.ts";
 import { MASQUERADE_MARK } from "./mark.ts";
 import { ALIAS_PREFIX, MASQUERADE_TABLE, RULE_PRIORITY, UDP_TIMEOUT } from "./names.ts";
@@ -77,23 +77,25 @@ export function innerEnd(interfaces: readonly ServiceInterface[], hostInfo: Host
       mask: 0xffff,
       action: `lookup ${MASQUERADE_TABLE}`,
     })),
-    sysctls: innerSysctls(
-      links.map(({ name }) => name),
-      hostInfo,
-    ),
   };
 }
 
 /**
- * The inner namespace's sysctls. They are set explicitly, because a new namespace inherits some settings from the
- * host's initial namespace.
+ * The inner namespace's sysctls. A new namespace copies `conf/all` and `conf/default` from the machine's first namespace,
+ * and a new interface copies `conf/default`. So each interface gets the settings that matter.
  */
-function innerSysctls(links: readonly string[], { baseSysctl }: HostInfo): DesiredSysctl[] {
+export function innerSysctls(links: readonly DesiredLink[], { baseSysctl }: HostInfo): DesiredSysctl[] {
   const settings: Readonly<Record<string, string>> = {
-    "net/ipv4/conf/all/forwarding": "1",
     "net/ipv6/conf/all/forwarding": "1",
-    [disableIpv6Path("all")]: "0",
-    ...Object.fromEntries(["all", "lo", ...links].map((link) => [`net/ipv4/conf/${link}/rp_filter`, "0"])),
+    ...Object.fromEntries(
+      ["all", "lo", ...links.map(({ name }) => name)].flatMap((link) => [
+        [`net/ipv4/conf/${link}/forwarding`, "1"],
+        [`net/ipv4/conf/${link}/rp_filter`, "0"],
+        // Pegasus listens on loopback addresses.
+        [`net/ipv4/conf/${link}/route_localnet`, "0"],
+        [disableIpv6Path(link), "0"],
+      ]),
+    ),
     // Accept local sources, because an exit's ICMP errors come from the same address as this host's errors.
     "net/ipv4/conf/all/accept_local": "1",
     "net/ipv4/icmp_ratelimit": baseSysctl("net/ipv4/icmp_ratelimit") ?? "1000",

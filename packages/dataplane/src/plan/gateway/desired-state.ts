@@ -23,7 +23,7 @@ import {
   TCP_MTU_PROBING,
   UDP_TIMEOUT,
 } from "../desired/names.ts";
-import { innerEnd, UDP_TIMEOUT_S, VETH } from "../desired/veth.ts";
+import { innerEnd, innerSysctls, UDP_TIMEOUT_S, VETH } from "../desired/veth.ts";
 import { type Counts, joinedParts, type TableParts, tableParts } from "../nftables/nft.ts";
 import { familyOf } from "../nftables/nft-objects.ts";
 import { replacedUdpTimeout } from "../nftables/udp-timeouts.ts";
@@ -198,10 +198,11 @@ function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfi
     return { ...shared, host, inner: undefined };
   }
   const hostObjects = hostInfo.hasWorkersInHostNamespace ? merged(objects, tproxyParts(hostInfo, true)) : objects;
+  const inside = merged(innerEnd(interfaces, hostInfo), kernel);
   return {
     ...shared,
     host: { ...hostObjects, table: () => table },
-    inner: { ...merged(innerEnd(interfaces, hostInfo), kernel), table: innerTable },
+    inner: { ...merged({ sysctls: innerSysctls(inside.links, hostInfo) }, inside), table: innerTable },
   };
 }
 
