@@ -38,7 +38,8 @@ jobs:
         run: |
           # These stages test wireguard-go, and the data plane would prefer the kernel's WireGuard.
           echo 'install wireguard /bin/false' | sudo tee /etc/modprobe.d/no-wireguard.conf
-          sudo modprobe tcp_bbr
+          # The kernel loads most modules on first use, but not br_netfilter, with which some tests imitate a Docker host.
+          sudo modprobe --all tcp_bbr br_netfilter
           # The quickstart's tests create user namespaces without root, which Ubuntu restricts.
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
 

@@ -2,6 +2,7 @@ import { createSocket, type Socket } from "node:dgram";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DataplaneIdentity, NetworkPlan } from "@arctic/dataplane";
+import { SET_LINUX_DEFAULTS } from "@arctic/testkit/hosts/namespaces.ts";
 import { type IpAddress, parseAddress } from "../../packages/dataplane/src/base/addresses/cidr.ts";
 import {
   overlayAddress,
@@ -132,6 +133,7 @@ async function openTunnel(number: number, folder: string, listenPort: number, cl
   const name = `branch${number}`;
   const runner = createRunner();
   const inner = { path, within, runner: runnerInside(runner, path) };
+  await runOrThrow(inner.runner, SET_LINUX_DEFAULTS);
   const state = await openStateDir(folder);
   const key = await loadTunnelKey(`${folder}/tunnel.key`);
   const wireguard = new UserspaceWireguard({ name, runner, inner, onLost: (reason) => console.error(reason) });

@@ -1,10 +1,12 @@
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { LINUX_DEFAULTS } from "@arctic/testkit/hosts/namespaces.ts";
 import { must, run, until } from "./command.ts";
 import { addressOf, type Backend, numberOf } from "./host.ts";
 import { ensureImage, LAB_FOLDER } from "./image.ts";
 import { BRIDGE, GATEWAY, inNetwork } from "./network.ts";
+import { DEFAULTS_FILE } from "./site.ts";
 
 /** Hosts as systemd-nspawn containers. They start within seconds and share this machine's kernel. */
 export const container: Backend = { hasOwnKernel: false, slowness: 1, start, isUp, run: runOn, stop, hosts };
@@ -65,6 +67,7 @@ async function makeDisk(host: string, root: string): Promise<void> {
     join(root, "etc/systemd/network/10-lab.network"),
     `[Match]\nName=host0\n[Network]\nAddress=${addressOf(host)}/24\nGateway=${GATEWAY}\n`,
   );
+  writeFileSync(join(root, DEFAULTS_FILE), `${LINUX_DEFAULTS.join("\n")}\n`);
   await must("mknod", ["-m", "666", join(FOLDER, host, "tun"), "c", "10", "200"]);
 }
 

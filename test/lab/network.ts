@@ -1,3 +1,4 @@
+import { addNamespace } from "@arctic/testkit/hosts/namespaces.ts";
 import { must, run } from "./command.ts";
 
 /** The network namespace with the hosts' bridge. It is not connected to any other network. */
@@ -19,7 +20,7 @@ export function inNetwork(command: readonly string[]): string[] {
 export async function ensureNetwork(): Promise<void> {
   const { output } = await run("ip", ["netns", "list"]);
   if (output.split("\n").some((line) => line.split(" ")[0] === NAMESPACE)) return;
-  await must("ip", ["netns", "add", NAMESPACE]);
+  await addNamespace(NAMESPACE);
   await net("ip link set lo up");
   await net(`ip link add ${BRIDGE} type bridge`);
   await net(`ip address add ${GATEWAY}/24 dev ${BRIDGE}`);

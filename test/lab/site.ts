@@ -11,6 +11,9 @@ export const serverOf = ({ name }: Host): string => `192.168.${numberOf(name)}.1
  */
 const LEAK_PROBE_FILE = "/etc/lab-knocks";
 
+/** A container has this file, because its namespaces would otherwise copy the machine's settings. */
+export const DEFAULTS_FILE = "/etc/sysctl.d/00-linux-defaults.conf";
+
 /** Files of the image, by path. They set up the LAN before Arctic starts. */
 export const siteFiles: Readonly<Record<string, string>> = {
   "etc/sysctl.d/90-gateway.conf": [
@@ -35,6 +38,7 @@ WantedBy=sysinit.target
 `,
   "etc/lab-site": `lan=192.168.$(getent hosts "$(cat /proc/sys/kernel/hostname)" | sed 's/^10\\.77\\.0\\.\\([0-9]*\\) .*/\\1/')
 ip netns add lan
+[ ! -e ${DEFAULTS_FILE} ] || nsenter --net=/run/netns/lan /usr/lib/systemd/systemd-sysctl ${DEFAULTS_FILE}
 ip link add lan0 type veth peer name eth0 netns lan
 ip address add "$lan.1/24" dev lan0
 ip link set lan0 up

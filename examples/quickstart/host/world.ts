@@ -1,6 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { run } from "./command.ts";
 import type { Inventory } from "./inventory.ts";
+import { SET_LINUX_DEFAULTS } from "./linux-defaults.ts";
 
 /**
  * The quickstart's network: a client's LAN, three hosts on a backbone, and a server's LAN behind the third.
@@ -100,6 +101,7 @@ export async function buildWorld(inventory: Inventory, runId: string): Promise<W
     // `ip netns add` switches back to its original namespace. The root of a user namespace may do that only if it owns
     // the original namespace.
     await run(["unshare", "--net", "ip", "netns", "add", named(place)]);
+    await run(["ip", "netns", "exec", named(place), ...SET_LINUX_DEFAULTS]);
   }
   for (const [from, fromName, to, toName] of cables) {
     await run([

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { useCubic } from "./congestion-control.ts";
+import { addNamespace } from "./namespaces.ts";
 
 const run = promisify(execFile);
 
@@ -148,7 +149,7 @@ export async function makeHosts<H extends string>(hosts: readonly H[]): Promise<
   try {
     // If the tests are interrupted, scripts/support/test-folder.mjs removes the hosts in this list.
     await world.file("namespaces", hosts.map(name).join("\n"));
-    for (const host of hosts) await run("ip", ["netns", "add", name(host)]);
+    for (const host of hosts) await addNamespace(name(host));
   } catch (error) {
     await world.destroy();
     throw error;
@@ -186,6 +187,7 @@ export async function missingForWorld(): Promise<string | undefined> {
     ["ip", "-V"],
     ["wireguard-go", "--version"],
     ["setpriv", "--version"],
+    ["sysctl", "--version"],
   ]) {
     const found = await run(program ?? "", args).then(
       () => true,

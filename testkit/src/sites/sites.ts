@@ -11,6 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { useCubic } from "../hosts/congestion-control.ts";
 import { type EmulatedLine, emulateLine, type Line } from "../hosts/emulated-line.ts";
+import { addNamespace } from "../hosts/namespaces.ts";
 import { makeHosts, type World } from "../hosts/world.ts";
 
 export type Gateway = "entry" | "exit";
@@ -105,7 +106,7 @@ export async function killProcesses(sites: Sites, machine: Machine): Promise<voi
 export async function replaceKernel(sites: Sites, machine: Machine): Promise<void> {
   await shell(sites, "wire", ...interfacesOf(machine).map(({ name }) => `ip link delete ${machine}.${name}`));
   await run("ip", ["netns", "delete", sites.name(machine)]);
-  await run("ip", ["netns", "add", sites.name(machine)]);
+  await addNamespace(sites.name(machine));
   await configure(sites, machine);
 }
 

@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { programArguments } from "@arctic/testkit/base/programs.ts";
 import { type Pair, startCarryingPair } from "@arctic/testkit/dataplanes/pair.ts";
@@ -7,7 +8,9 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 
 /** Other activity on a host that carries services: new network cards, its own traffic, Docker. */
 
-describeUnlessMissing(await missingForWorld(), "a host with other tasks", () => {
+const missingBridgeFilter = existsSync("/proc/sys/net/bridge") ? undefined : "no br_netfilter: load it with modprobe";
+
+describeUnlessMissing((await missingForWorld()) ?? missingBridgeFilter, "a host with other tasks", () => {
   let pair: Pair;
 
   beforeAll(async () => {
