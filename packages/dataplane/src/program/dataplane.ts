@@ -29,12 +29,13 @@ import type { GatewayReport, ProbedMachines } from "../plan/contract/gateway-rep
 import { PLAN_LEVEL } from "../plan/contract/gateway-report.ts";
 import { type HostFault, hostFaultOf } from "../plan/contract/inspection.ts";
 import { hasTraffic, refusingAll } from "../plan/contract/legs.ts";
-import type {
-  DataplaneIdentity,
-  DeviceReport,
-  DeviceRequest,
-  NetworkPlan,
-  Observation,
+import {
+  type DataplaneIdentity,
+  DEVICE_REPORT_FLAGS,
+  type DeviceReport,
+  type DeviceRequest,
+  type NetworkPlan,
+  type Observation,
 } from "../plan/contract/plan.ts";
 import { addressesByService } from "../plan/desired/host-links.ts";
 import { usesDhcp } from "../plan/desired/macvlan.ts";
@@ -264,7 +265,7 @@ export class Dataplane {
     const isNew = key !== undefined && (await this.#tunnels.devices.setKey(key, preshared_keys));
     if (isNew && this.#plan.access?.devices !== undefined) await this.#tick();
     const report = await this.#tunnels.devices.report(check_port);
-    return { ...report, can_share: true, knows_metered: true, expires_matches: true, has_resolver: true };
+    return { ...report, ...DEVICE_REPORT_FLAGS };
   }
 
   agentSeen(): void {

@@ -142,8 +142,6 @@ export class DeviceTunnel {
     return {
       port,
       missing: missing && faultText(missing),
-      has_device_path: true,
-      can_import: true,
       ...(checkedPort && { is_port_taken: this.#isTaken(checkedPort) }),
       peers,
       history: await this.#handshakes.history(),

@@ -46,7 +46,7 @@ export const gatewayReportSchema = z.object({
   ),
   /** The networks that the host reaches through interfaces other than its uplinks. */
   lans: z.array(cidr),
-  /** Other programs' routes, except default routes and connected networks. Absent if there are none, and before 0.7. */
+  /** Other programs' routes, except default routes and connected networks. Absent if there are none. */
   routes: z.array(z.object({ cidr, link: z.string(), via: z.string().optional() })).optional(),
   /** The uplinks' addresses. Clients that use this host for the internet can reach the port forwards on them. */
   port_forwards: z.array(address),

@@ -241,12 +241,20 @@ const handshakeHistorySchema = z.object({
 });
 export type HandshakeHistory = z.infer<typeof handshakeHistorySchema>;
 
+/** 0.8's agent reads these flags, and omits a part of the plan if its flag is absent. */
+export const DEVICE_REPORT_FLAGS = {
+  has_device_path: true,
+  can_share: true,
+  knows_metered: true,
+  expires_matches: true,
+  has_resolver: true,
+  can_import: true,
+} as const;
+
 export const deviceReportSchema = z.object({
   port,
   /** Present if this host cannot serve devices: the human-readable remedy. */
   missing: z.string().optional(),
-  /** Whether a plan may have `device_endpoints` and `sees_mapped`. Absent before 0.5. */
-  has_device_path: z.boolean().optional(),
   peers: z.array(
     z.object({
       public_key: tunnelKey,
@@ -256,20 +264,16 @@ export const deviceReportSchema = z.object({
       bytes_out: count,
     }),
   ),
-  /** Whether the plan's devices may have `is_shared`. Absent before 0.5. */
-  can_share: z.boolean().optional(),
-  /** Whether the plan and its peers may have `is_metered`. Absent before 0.5. */
-  knows_metered: z.boolean().optional(),
-  /** Whether the plan's matches may have `expires_at`. Absent before 0.6. */
-  expires_matches: z.boolean().optional(),
-  /** Whether the plan may have `resolver`. Absent before 0.6. */
-  has_resolver: z.boolean().optional(),
-  /** Whether a request may have `preshared_keys` and `check_port`, and the plan's devices `port`. Absent before 0.7. */
-  can_import: z.boolean().optional(),
   /** Whether a socket other than the devices' interface has the UDP port `check_port`. */
   is_port_taken: z.boolean().optional(),
-  /** Absent before 0.5. */
   history: handshakeHistorySchema.optional(),
+  // The fields of DEVICE_REPORT_FLAGS.
+  has_device_path: z.boolean().optional(),
+  can_share: z.boolean().optional(),
+  knows_metered: z.boolean().optional(),
+  expires_matches: z.boolean().optional(),
+  has_resolver: z.boolean().optional(),
+  can_import: z.boolean().optional(),
 });
 export type DeviceReport = z.infer<typeof deviceReportSchema>;
 

@@ -33,24 +33,21 @@ export interface DataplaneClient {
   trace(request: TraceRequest): Promise<Trace>;
   /** Reports the problems that block services on this host. `withTexts` adds the host's rules and log. */
   inspect(withTexts: boolean): Promise<Inspection>;
-  /** Sends the other gateways' probe results, and returns this gateway's report. Refused before 0.4. */
+  /** Sends the other gateways' probe results, and returns this gateway's report. */
   gateway(request: { readonly twins: readonly ProbedMachines[] }): Promise<GatewayReport>;
-  /** The loss on the path to each peer, and the cost of repairing it. Refused before 0.4. */
+  /** The loss on the path to each peer, and the cost of repairing it. */
   repairs(): Promise<PathRepair[]>;
-  /** This host's faults, each with its code. Refused before 0.4. */
+  /** This host's faults, each with its code. */
   faults(): Promise<HostFault[]>;
-  /** The state of this host's devices. The request may include the host's key for devices. Refused before 0.4. */
+  /** The state of this host's devices. The request may include the host's key for devices. */
   devices(request: DeviceRequest): Promise<DeviceReport>;
-  /** Measures the users' traffic for the requested time. Refused before 0.5. */
+  /** Measures the users' traffic for the requested time. */
   top(request: TopRequest): Promise<TopReport>;
-  /** Searches the flow log. Refused before 0.5. */
+  /** Searches the flow log. */
   flows(query: FlowQuery): Promise<FlowSearch>;
-  /**
-   * The checks of paths, and the number of implausible values that the data plane and this connection have dropped.
-   * Refused before 0.6.
-   */
+  /** The checks of paths, and the number of implausible values that the data plane and this connection have dropped. */
   activity(): Promise<ActivityReport>;
-  /** Asks this host's DNS resolver for a name. Refused before 0.6. */
+  /** Asks this host's DNS resolver for a name. */
   lookup(request: LookupRequest): Promise<Lookup>;
   /** The state of the resolver, and its recent clients. */
   resolver(): Promise<ResolverReport>;
