@@ -17,7 +17,7 @@ const isFaulty = () => existsSync(new URL("fault", import.meta.url));
 const answers = {
   start: () => (isFaulty() ? { type: "failed", reason: "the card is gone" } : { type: "ready" }),
   apply: ({ request }) => ({ type: "applied", request, error: "no" }),
-  count: ({ request }) => ({ type: "counts", request, counts: { services: [], links: [], unmatched: { flows: 0 } } }),
+  count: ({ request }) => ({ type: "counts", request, counts: { services: [], links: [], servedLinks: [], excessClients: [], unmatched: { flows: 0 } } }),
   stop: () => process.exit(),
 };
 process.on("message", (message) => process.send(answers[message.type]?.(message) ?? { type: "use", use: [] }));
@@ -76,7 +76,7 @@ process.on("message", ({ type, request }) => {
   if (type === "stop") process.exit();
   if (type === "count") {
     const links = [{ peerId: "p", open: 2, lastError: "x".repeat(5000), path: { roundTripMs: NaN, sent: 1, resent: 0 } }];
-    process.send({ type: "counts", request, counts: { services: [], links, unmatched: { flows: plans } } });
+    process.send({ type: "counts", request, counts: { services: [], links, servedLinks: [], excessClients: [], unmatched: { flows: plans } } });
   }
   if (type !== "apply") return;
   plans += 1;
