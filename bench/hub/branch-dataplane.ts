@@ -19,6 +19,7 @@ import { RELAY_ENGINE } from "../../packages/dataplane/src/pegasus/contract.ts";
 import { MemoryBudget } from "../../packages/dataplane/src/pegasus/flows/memory-budget.ts";
 import { PeerNetwork } from "../../packages/dataplane/src/pegasus/paths/peer-network.ts";
 import { openLinkIdentity } from "../../packages/dataplane/src/pegasus/workers/identity-store.ts";
+import { PLAN_LEVEL } from "../../packages/dataplane/src/plan/contract/gateway-report.ts";
 import { allocate, NO_ALLOCATIONS, packetPort } from "../../packages/dataplane/src/plan/desired/allocation.ts";
 import type { HostConfig } from "../../packages/dataplane/src/plan/desired/host-info.ts";
 import { VXLAN_PORT } from "../../packages/dataplane/src/plan/desired/names.ts";
@@ -46,7 +47,7 @@ export interface BranchDataplane {
 const REQUEST = Buffer.alloc(1000, 7);
 /** An agent waits for each observation. The long delay leaves CPU time for the hub. */
 const OBSERVE_MS = 10_000;
-const EXIT_POLICY = { allowHost: [], allow: [], sources: [] };
+const EXIT_POLICY = { allowHost: [], hostRules: true, allow: [], sources: [] };
 
 /** Serves the control socket `control.sock` in the folder. */
 export async function startBranchDataplane(number: number, folder: string): Promise<BranchDataplane> {
@@ -97,9 +98,10 @@ export async function startBranchDataplane(number: number, folder: string): Prom
       faults: [],
       probed: { reached: [], missed: [] },
       exit_policy: EXIT_POLICY,
+      plan_level: PLAN_LEVEL,
     }),
     repairs: () => [],
-    activity: () => ({ peers: [], dropped_values: 0 }),
+    activity: () => ({ peers: [], idle_peer_ids: [], dropped_values: 0 }),
     agentSeen: () => {},
     rotateTunnelKey: unsupported,
     trace: unsupported,

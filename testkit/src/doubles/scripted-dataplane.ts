@@ -76,8 +76,10 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
       dataplane.deviceKey = params.private_key;
       dataplane.presharedKeys = params.preshared_keys;
     }
-    if (method === "devices" && dataplane.devicePort !== undefined)
-      return { port: dataplane.devicePort, peers: [], ...dataplane.deviceReport };
+    if (method === "devices" && dataplane.devicePort !== undefined) {
+      const history = { complete_since: new Date().toISOString(), handshakes: {} };
+      return { port: dataplane.devicePort, peers: [], history, ...dataplane.deviceReport };
+    }
     if (method === "trace") return dataplane.trace;
     if (method === "lookup") return dataplane.lookup?.(params);
     if (method === "top" || method === "flows") return dataplane[method];

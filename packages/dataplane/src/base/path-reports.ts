@@ -17,7 +17,7 @@ export const activityReportSchema = z.object({
   /** How often the data plane has checked each path because it had reason to doubt the path. */
   peers: z.array(z.object({ peer_id: z.string(), checks: z.int().min(0) })),
   /** The peers whose paths are idle. The data plane's links watch these paths, so the agent need not. */
-  idle_peer_ids: z.array(z.string()).optional(),
+  idle_peer_ids: z.array(z.string()),
   /**
    * Present while the whole site is idle. It changes with every event that may change a report, so the agent can read
    * the other reports less often.

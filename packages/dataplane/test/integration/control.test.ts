@@ -44,7 +44,7 @@ const HANDLER: ControlHandler = {
   trace: async ({ source }) => ({ ...TRACE, ...(source === undefined ? {} : { source }) }),
   gateway: () => expect.fail("no test asks for it"),
   repairs: () => [],
-  activity: () => ({ peers: [], dropped_values: 0 }),
+  activity: () => ({ peers: [], idle_peer_ids: [], dropped_values: 0 }),
   devices: () => expect.fail("no test asks for it"),
   faults: async () => [],
   inspect: async (withTexts) => (withTexts ? { ...INSPECTION, texts: [{ name: "plan", text: "{}" }] } : INSPECTION),

@@ -31,6 +31,7 @@ export type NetworkFaultCode = (typeof NETWORK_FAULTS)[number];
  */
 export const PLAN_LEVEL = 1;
 
+/** Agents store the reports as records, so this schema also reads the reports that earlier releases wrote. */
 export const gatewayReportSchema = z.object({
   /**
    * The host's interfaces. Each address includes its prefix length. An uplink has a default route, and no address in
@@ -53,7 +54,7 @@ export const gatewayReportSchema = z.object({
   /** The settings exit_allow_host, exit_allow and exit_sources. */
   exit_policy: z.object({
     allowHost: z.array(z.object({ cidr, protocol: z.string().optional(), port: z.int().optional() })),
-    /** The setting host_rules. Absent before 0.7. */
+    /** The setting host_rules. A stored report may lack it. */
     hostRules: z.boolean().optional(),
     allow: z.array(cidr),
     sources: z.array(cidr),
@@ -71,7 +72,7 @@ export const gatewayReportSchema = z.object({
     }),
   ),
   probed: probedSchema,
-  /** The gateway's {@link PLAN_LEVEL}. Absent before 0.8. */
+  /** The gateway's {@link PLAN_LEVEL}. A stored report may lack it. */
   plan_level: z.int().optional(),
 });
 export type GatewayReport = z.infer<typeof gatewayReportSchema>;

@@ -99,8 +99,7 @@ export type HostFaultCode = (typeof FAULT_CODES)[number];
  */
 export const hostFaultSchema = z.object({
   code: z.string(),
-  /** Absent before 0.5. */
-  facts: z.record(z.string(), z.string()).optional(),
+  facts: z.record(z.string(), z.string()),
   /** The fault's sentence, for a reader that cannot render the facts. */
   detail: z.string(),
   /** The other end, if the fault concerns one peer. */

@@ -266,7 +266,7 @@ export const deviceReportSchema = z.object({
   ),
   /** Whether a socket other than the devices' interface has the UDP port `check_port`. */
   is_port_taken: z.boolean().optional(),
-  history: handshakeHistorySchema.optional(),
+  history: handshakeHistorySchema,
   // The fields of DEVICE_REPORT_FLAGS.
   has_device_path: z.boolean().optional(),
   can_share: z.boolean().optional(),

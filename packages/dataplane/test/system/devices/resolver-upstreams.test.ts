@@ -160,7 +160,7 @@ describeUnlessMissing(missing, "a gateway's resolver beside the site's earlier r
     ["behind a dead one", `nameserver 203.0.113.77\nnameserver ${PROVIDER} # the router`, PROVIDER],
   ])("any upstream of the host serves the clients: %s", async (_, text, server) => {
     writeFileSync(site.resolvConf, `${text}\n`);
-    await expect.poll(async () => (await site.client.resolver?.())?.upstreams[0], { interval: 300 }).toBe(server);
+    await expect.poll(async () => (await site.client.resolver()).upstreams[0], { interval: 300 }).toBe(server);
     await expectSame(server, ["www.example.org A", "example.org MX", "www.example.org TXT +dnssec"]);
     expect(await faultCodes()).toEqual([]);
   });

@@ -92,14 +92,14 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
   });
 
   test("is off until the plan has one", async () => {
-    expect(await site.client.lookup?.({ name: WIKI })).toMatchObject({ status: "no_resolver" });
+    expect(await site.client.lookup({ name: WIKI })).toMatchObject({ status: "no_resolver" });
     expect(await resolverPids()).toEqual([]);
     await apply();
-    expect(await site.client.lookup?.({ name: "Wiki.arctic.internal." })).toMatchObject({
+    expect(await site.client.lookup({ name: "Wiki.arctic.internal." })).toMatchObject({
       status: "NOERROR",
       addresses: ["10.71.3.20"],
     });
-    expect(await site.client.lookup?.({ name: "no.arctic.internal" })).toMatchObject({ status: "NXDOMAIN" });
+    expect(await site.client.lookup({ name: "no.arctic.internal" })).toMatchObject({ status: "NXDOMAIN" });
     const [pid] = await resolverPids();
     expect(readFileSync(`/proc/${pid}/status`, "utf8")).toMatch(/^Uid:\t60962\t.*^CapPrm:\t0+$/ms);
   });
@@ -182,7 +182,7 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
   });
 
   test("names its clients, and asks upstream for a peer's name unless only the directory knows it", async () => {
-    expect((await site.client.resolver?.())?.clients).not.toEqual([]);
+    expect((await site.client.resolver()).clients).not.toEqual([]);
     const forwards = [CORP, { ...CORP, domain: "company.test", reverse: [] }];
     await apply({ forwards, endpoints: ["vpn.company.test", "dc.corp.example"] });
     await expectAnswer("laptop", FIXED, "vpn.company.test", "192.0.2.80");
