@@ -43,7 +43,7 @@ async function started(plan: NetworkPlan) {
     gateway: () => Promise.reject(new Error("it failed")),
     repairs: () => Promise.reject(new Error("it failed")),
     faults: () => Promise.reject(new Error("it failed")),
-    activity: async () => ({ peers: [], dropped_values: 0, idle_revision: site.idleRevision }),
+    activity: async () => ({ peers: [], idle_peer_ids: [], dropped_values: 0, idle_revision: site.idleRevision }),
     devices: () => Promise.reject(new Error("it failed")),
     onClose: (listener) => {
       state.close = listener;

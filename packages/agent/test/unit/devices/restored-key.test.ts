@@ -35,7 +35,15 @@ function gateway(peerId: PeerId, ownKey = randomBytes(32)) {
       () => keys.stateFrom({ failover: records.failover, bodyOfMember: (peer) => records.bodies.get(peer) }),
       { now: () => 0 },
     );
-    const offerKey = () => sync.offerKey({ devices: async () => ({ port: 51_830, peers: [], can_share: true }) });
+    const offerKey = () =>
+      sync.offerKey({
+        devices: async () => ({
+          port: 51_830,
+          peers: [],
+          history: { complete_since: "2026-01-01T00:00:00Z", handshakes: {} },
+          can_share: true,
+        }),
+      });
     const writeRecord = () => {
       const current = records.bodies.get(peerId) ?? ({ name: peerId, agent_version: "0.0.0" } as PeerBody);
       const dataplane = { ...DATAPLANE, devices: sync.service, deviceKeys: sync.announced };

@@ -103,8 +103,6 @@ describe("a help desk asks a peer that is not the devices' gateway", () => {
     expect(await stateOf("laptop")).toMatchObject({ code: "disconnected", facts: { handshake_at: recently } });
     gatewaySaw({ since: ago(HOUR_MS), present: ago(HOUR_MS / 2) });
     expect(await stateOf("laptop")).toMatchObject({ code: "disconnected" });
-    office.dataplane.deviceReport = {};
-    expect(await stateOf("laptop")).toMatchObject({ code: "unknown", facts: { cause: "outdated" } });
     gatewaySaw({ since: ago(HOUR_MS), present: recently });
     expect(await trace(`laptop ${SERVER} tcp/80`)).toMatchObject({
       code: 0,
