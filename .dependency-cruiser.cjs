@@ -102,7 +102,7 @@ module.exports = {
       comment: "The packages for applications know core by what it exports, and nothing of the agent.",
       severity: "error",
       from: { path: "^packages/(host|team)/src" },
-      to: { path: "^packages/(agent|cli|dataplane|core/src/(?!index|host\\.|internal|base/pacing|channel\\.))" },
+      to: { path: "^packages/(agent|cli|dataplane|core/src/(?!index|host\\.|internal|internal-base|channel\\.))" },
     },
     {
       name: "client-knows-only-core",
@@ -119,7 +119,7 @@ module.exports = {
       from: { path: "^packages/dataplane/src" },
       to: {
         path: "^packages/(core|agent|cli)/",
-        pathNot: "/(base/pacing|encoding/cidr|access/match|readers|faults)\\.ts$",
+        pathNot: "/(internal-base|encoding/cidr|access/match|readers|faults)\\.ts$",
       },
     },
     {
@@ -143,7 +143,7 @@ module.exports = {
       severity: "error",
       from: { path: "^packages/([^/]+)/src" },
       to: {
-        path: "^packages/[^/]+/src/(?!index\\.ts|internal(-fleet|-plan)?\\.ts|agent\\.ts|base/addresses/forbidden-addresses\\.ts|platforms/|base/pacing\\.ts|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts)",
+        path: "^packages/[^/]+/src/(?!index\\.ts|internal(-fleet|-plan)?\\.ts|agent\\.ts|base/addresses/forbidden-addresses\\.ts|platforms/|internal-base\\.ts|host\\.ts|channel\\.ts|readers\\.ts|faults\\.ts|access\\.ts|(schema|signing|portable)\\.ts|access/match\\.ts|encoding/cidr\\.ts)",
         pathNot: "^packages/$1/src",
       },
     },

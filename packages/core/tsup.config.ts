@@ -11,7 +11,7 @@ export default defineConfig({
     "src/access.ts",
     "src/internal.ts",
     "src/internal-fleet.ts",
-    "src/base/pacing.ts",
+    "src/internal-base.ts",
     "src/access/match.ts",
     "src/encoding/cidr.ts",
   ],

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { hideSecrets } from "@arctic/client/portable";
+import { messageOf } from "@arctic/core/internal/base";
 import { RecentLines, recordCrashes } from "@arctic/dataplane";
 import { type Agent, createAgent } from "./agent.ts";
 import { commandFromArguments, helpText } from "./base/config/command-line.ts";
@@ -12,7 +13,6 @@ import {
 } from "./base/config/config.ts";
 import type { AgentConfig } from "./base/config/settings.ts";
 import { systemClock } from "./base/host/clock.ts";
-import { messageOf } from "./base/host/log.ts";
 import { AGENT_VERSION } from "./base/host/version.ts";
 import { connectServiceManager, type ServiceManager } from "./sd-notify.ts";
 import { backUp } from "./storage/state/backup.ts";

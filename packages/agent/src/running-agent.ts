@@ -14,7 +14,7 @@ import {
   type LicenseRoot,
   type Notice,
 } from "@arctic/core";
-import { TokenBucket } from "@arctic/core/internal/pacing";
+import { TokenBucket } from "@arctic/core/internal/base";
 import { connectDataplane } from "@arctic/dataplane";
 import { DashboardSessions } from "./api/access/dashboard-sessions.ts";
 import { reportStates } from "./api/events/state-reporter.ts";

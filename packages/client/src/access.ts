@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Decider, msFromRfc3339, type PeerId, type ServiceId, type SignedRecord } from "@arctic/core";
 import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
 import type { CallHeaders, HttpSession, Parts } from "./http/session.ts";

@@ -4,7 +4,7 @@
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import type { Network, Rule } from "./schema/access.ts";
 import type { Device } from "./schema/device.ts";

@@ -4,6 +4,7 @@ export { createEventReader } from "./portable/event-reader.ts";
 export * from "./portable/hide-secrets.ts";
 export * from "./portable/issued-file.ts";
 export * from "./portable/local-moment.ts";
+export * from "./portable/quantities.ts";
 export {
   clientSecretOf,
   hostTagOf,

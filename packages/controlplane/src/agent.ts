@@ -12,7 +12,6 @@ export {
   withDevices,
 } from "./access-check/verdicts.ts";
 export { jsonFromBody } from "./base/json-body.ts";
-export { memoized } from "./base/memoized.ts";
 export { Refusal } from "./base/refusal.ts";
 export { type Conditions, checkConditions, etagOf } from "./changes/conditions.ts";
 export { gatewayFault, issuedFileOf, refuseIfEnrolled, revocationToLift } from "./changes/devices.ts";

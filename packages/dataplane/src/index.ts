@@ -1,6 +1,6 @@
 export { forbiddenKindOf } from "./base/addresses/forbidden-addresses.ts";
 export { lastCrashIn, recordCrashes } from "./base/linux/last-crash.ts";
-export { createLog, messageOf, RecentLines, readLogFormat, readLogLevel } from "./base/linux/log.ts";
+export { createLog, RecentLines, readLogFormat, readLogLevel } from "./base/linux/log.ts";
 export type { ActivityReport } from "./base/path-reports.ts";
 export {
   FLOW_SIDES,

@@ -1,8 +1,9 @@
+import { messageOf } from "@arctic/core/internal/base";
 import type { Interfaces } from "@oclif/core";
 import * as Flags from "@oclif/core/flags";
 import { currentCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
-import { EXIT, Failure, messageOf, usageFailure } from "../host/failure.ts";
+import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";
 import { readLicense } from "../license/license-file.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";

@@ -1,4 +1,5 @@
 import type { Device, Network } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { type ClusterProblem, onlyBareAddress, problemsOf, shortNames } from "@arctic/controlplane";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
@@ -6,7 +7,6 @@ import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { NEW_FILE_ADVICE, namesText } from "../session/file-watch.ts";
 import type { Color, Paint } from "../view/color.ts";
-import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 

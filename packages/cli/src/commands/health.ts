@@ -1,9 +1,10 @@
 import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/client";
 import { isAgent } from "@arctic/controlplane";
+import { messageOf } from "@arctic/core/internal/base";
 import * as Flags from "@oclif/core/flags";
 import { type Config, currentCluster, endpointsOf, type KnownCluster } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
-import { configFailure, EXIT, type ExitCode, Failure, messageOf } from "../host/failure.ts";
+import { configFailure, EXIT, type ExitCode, Failure } from "../host/failure.ts";
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";

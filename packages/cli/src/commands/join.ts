@@ -2,7 +2,7 @@ import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterStatus } from "@arctic/client";
 import type { SharedTicket } from "@arctic/client/internal";
-import { invitedIdentity, type Ticket } from "@arctic/client/portable";
+import { countText, invitedIdentity, type Ticket } from "@arctic/client/portable";
 import { base64urlFromBytes, bytesFromBase64url, mintedAt } from "@arctic/core";
 import { hostPortReader } from "@arctic/core/readers";
 import { Flags } from "@oclif/core";
@@ -21,7 +21,6 @@ import { addJoinedSite, operatorClient } from "../ticket/joined-site.ts";
 import { redeem } from "../ticket/redeem.ts";
 import { identityFor, redeemShared } from "../ticket/redeem-shared.ts";
 import { sharedTicketFrom, ticketFrom } from "../ticket/ticket.ts";
-import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 
 const CONNECT_LIMIT_MS = 20_000;

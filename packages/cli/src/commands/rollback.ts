@@ -1,5 +1,6 @@
 import type { Change, Client, History, Peer } from "@arctic/client";
 import { ApiError } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import {
   adviceFor,
   changesOf,
@@ -23,7 +24,6 @@ import { carryOut } from "../history/steps.ts";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
-import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 

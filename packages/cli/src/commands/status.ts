@@ -1,4 +1,5 @@
 import type { Overview } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { siteState } from "@arctic/controlplane";
 import * as Flags from "@oclif/core/flags";
 import { readOverview } from "../diagnosis/read-states.ts";
@@ -7,7 +8,6 @@ import { missingText } from "../history/configuration.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { savePeers } from "../session/update-config.ts";
 import { colorOfState, type Paint } from "../view/color.ts";
-import { countText } from "../view/format.ts";
 import { millisText } from "../view/status.ts";
 import { type Column, oneLine, table } from "../view/table.ts";
 

@@ -1,8 +1,8 @@
 /** Handles the devices that are affected when a credential is revoked. */
 import type { Client, Device, RevokedKey } from "@arctic/client";
 import { wireguardKeyText } from "@arctic/controlplane";
+import { messageOf } from "@arctic/core/internal/base";
 import { unlessForbidden } from "../access/observe.ts";
-import { messageOf } from "../host/failure.ts";
 import { awaitRemoval } from "../session/write-outcome.ts";
 import { gatewayWarnings, ruleWarnings, warn } from "./warnings.ts";
 

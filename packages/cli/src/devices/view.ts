@@ -1,9 +1,9 @@
 import type { Client, Device, DeviceState, Peer } from "@arctic/client";
+import { agoText, bytesText } from "@arctic/client/portable";
 import { lansBehind } from "@arctic/core/access";
 import { expiryCell } from "../access/view.ts";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { namesText, newFileAdvice } from "../session/file-watch.ts";
-import { agoText, bytesText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine, table } from "../view/table.ts";
 

@@ -53,7 +53,3 @@ export function valueFrom<T>(name: string, text: string, reader: Reader<T>): T {
 export function configFailure(message: string, next?: string): Failure {
   return new Failure(EXIT.configuration, "CONFIGURATION", message, { next });
 }
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}

@@ -12,8 +12,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
+import { messageOf } from "@arctic/core/internal/base";
 import { textFromFile } from "@arctic/core/readers";
-import { configFailure, EXIT, Failure, messageOf, usageFailure } from "./failure.ts";
+import { configFailure, EXIT, Failure, usageFailure } from "./failure.ts";
 
 const TEXT_LIMIT_BYTES = 4 * 1024 * 1024;
 

@@ -8,8 +8,9 @@ import {
   nobleCrypto,
   parseJson,
 } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 import * as z from "zod";
-import { configFailure, messageOf, usageFailure } from "../host/failure.ts";
+import { configFailure, usageFailure } from "../host/failure.ts";
 import { readPrivate, readText } from "../host/files.ts";
 
 /** A license root with its secret key (32 bytes). */

@@ -1,7 +1,7 @@
 /** Reads what the commands for names need to know, and reports the effects of their changes. */
 import type { Client, ClusterDomain, Device, Domain, Server } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import type { PolicyLists } from "@arctic/controlplane";
-import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 

@@ -1,8 +1,9 @@
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Peer, Service } from "@arctic/client";
 import { DEFAULT_CACHE_TTL_SECONDS } from "../config/config.ts";
 import { environmentOf } from "../host/environment.ts";
+import { replacePrivate } from "../host/files.ts";
 import { isEnded } from "./pick.ts";
 import type { ClusterSession } from "./session.ts";
 
@@ -34,11 +35,7 @@ export function readNames(directory: string, clusterId: string): Names | undefin
 
 /** Replaces the cached names atomically. Throws if the file cannot be written. */
 export function writeNames(directory: string, names: Names): void {
-  const path = pathOf(directory, names.cluster_id);
-  const temporary = `${path}.${process.pid}`;
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
-  writeFileSync(temporary, JSON.stringify(names), { mode: 0o600 });
-  renameSync(temporary, path);
+  replacePrivate(pathOf(directory, names.cluster_id), JSON.stringify(names), "the cache");
 }
 
 export function namedPeers(peers: readonly Peer[]): Named[] {

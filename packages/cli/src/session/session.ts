@@ -2,6 +2,7 @@
 
 import { type Client, type ClientAuth, fetchTlsFingerprint, parseEndpoint, type Trust } from "@arctic/client";
 import { isId, type PeerId } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 import { readFingerprint } from "@arctic/core/readers";
 import {
   type Config,
@@ -13,7 +14,7 @@ import {
 } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { type Environment, environmentOf } from "../host/environment.ts";
-import { configFailure, EXIT, Failure, messageOf, usageFailure, valueFrom } from "../host/failure.ts";
+import { configFailure, EXIT, Failure, usageFailure, valueFrom } from "../host/failure.ts";
 import { readPrivate } from "../host/files.ts";
 import { credentialsOf, openClient, pinned, requireListening, trustOfCluster } from "./clients.ts";
 import { localAccess } from "./local-agent.ts";

@@ -1,5 +1,6 @@
 import type { Peer } from "@arctic/client";
 import { isAgent } from "@arctic/controlplane";
+import { messageOf } from "@arctic/core/internal/base";
 import {
   type Config,
   type KnownClient,
@@ -10,7 +11,7 @@ import {
   withoutCluster,
 } from "../config/config.ts";
 import { readConfig, writeConfig } from "../config/config-file.ts";
-import { EXIT, Failure, messageOf } from "../host/failure.ts";
+import { EXIT, Failure } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
 import type { ClusterSession } from "./session.ts";

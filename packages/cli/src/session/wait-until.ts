@@ -1,7 +1,7 @@
 /** Waits until a change has reached the cluster's peers. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import { EXIT, Failure } from "../host/failure.ts";
 
 const CONVERGE_TIMEOUT_MS = 60_000;

@@ -1,6 +1,7 @@
 /** Handles writes that have taken effect, or may have, although the request ended with an error. */
 import { ApiError, ConnectionError, type OnSecret } from "@arctic/client";
-import { EXIT, Failure, messageOf } from "../host/failure.ts";
+import { messageOf } from "@arctic/core/internal/base";
+import { EXIT, Failure } from "../host/failure.ts";
 import { say } from "../view/output.ts";
 import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
 import { oneLine } from "../view/table.ts";

@@ -3,12 +3,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "@arctic/client";
 import { ApiError } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import type { PeerId } from "@arctic/core";
 import { failoverOf } from "@arctic/core/access";
 import { DELEGATION_LIMITS } from "@arctic/core/internal";
 import { unlessForbidden } from "../access/observe.ts";
 import { warn } from "../devices/warnings.ts";
-import { countText } from "../view/format.ts";
 import { say } from "../view/output.ts";
 
 const WAIT = { attempts: 60, pauseMs: 500 };

@@ -1,6 +1,6 @@
 /** Displays the delegation and the people who sign in. */
 import type { Delegation, Peer, Person } from "@arctic/client";
-import { agoText } from "../view/format.ts";
+import { agoText } from "@arctic/client/portable";
 import { table } from "../view/table.ts";
 
 export const NO_DELEGATION = "Nobody can sign in. To let people enrol their own devices: arctic sign-in setup --help";

@@ -1,19 +1,22 @@
 /** The tables of `arctic top` and `arctic flows`. */
 import {
   type BusyMachine,
+  bytesText,
+  countText,
   type FlowsView,
   flowDurationText,
   flowNotes,
   type MergedFlow,
   machineAddressText,
   machineNameText,
+  rateText,
   type TopView,
   type TrafficNote,
   type TrafficRate,
   topNotes,
 } from "@arctic/client/portable";
 import type { Paint } from "../view/color.ts";
-import { bytesText, countText, timeText } from "../view/format.ts";
+import { timeText } from "../view/format.ts";
 import { type Column, oneLine, table } from "../view/table.ts";
 
 const NOTES_SHOWN = 10;
@@ -82,10 +85,4 @@ function noteLines(notes: readonly TrafficNote[], paint: Paint): string[] {
     .slice(0, NOTES_SHOWN)
     .map(({ isWarning, text }) => paint(isWarning ? "yellow" : undefined, oneLine(text)));
   return notes.length > NOTES_SHOWN ? [...lines, `and ${notes.length - NOTES_SHOWN} more (--json)`] : lines;
-}
-
-function rateText(bitsPerSecond: number): string {
-  if (bitsPerSecond >= 1e9) return `${(bitsPerSecond / 1e9).toFixed(2)} Gbit/s`;
-  if (bitsPerSecond >= 1e6) return `${(bitsPerSecond / 1e6).toFixed(1)} Mbit/s`;
-  return `${(bitsPerSecond / 1e3).toFixed(1)} kbit/s`;
 }

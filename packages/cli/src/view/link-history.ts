@@ -1,6 +1,7 @@
+import { countText } from "@arctic/client/portable";
 import { type LinkEvent, type LinkSurvey, linkEventsOf, type SurveyedLink, secondsText } from "@arctic/controlplane";
 import type { Paint } from "./color.ts";
-import { countText, timeText } from "./format.ts";
+import { timeText } from "./format.ts";
 import { millisText } from "./status.ts";
 import { oneLine, table } from "./table.ts";
 

@@ -1,7 +1,7 @@
 import type { Peer, Report } from "@arctic/client";
+import { agoText, bytesText } from "@arctic/client/portable";
 import { pathText } from "@arctic/controlplane";
 import { colorOfState, type Paint } from "./color.ts";
-import { agoText, bytesText } from "./format.ts";
 import { fields, table } from "./table.ts";
 
 export function peersTable(peers: readonly Peer[], now: number, paint?: Paint): string {

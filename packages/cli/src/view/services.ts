@@ -1,6 +1,7 @@
 import type { Peer, Route, Service, Traffic } from "@arctic/client";
+import { agoText, bytesText } from "@arctic/client/portable";
 import { colorOfState, type Paint } from "./color.ts";
-import { agoText, bytesText, yesNo } from "./format.ts";
+import { yesNo } from "./format.ts";
 import { fields, table } from "./table.ts";
 
 /** Names of peers by their ids. */

@@ -1,6 +1,7 @@
 import type { ClusterStatus } from "@arctic/client";
+import { agoText } from "@arctic/client/portable";
 import { colorOfState, type Paint } from "./color.ts";
-import { agoText, NEVER_EXPIRES, NO_LIMIT } from "./format.ts";
+import { NEVER_EXPIRES, NO_LIMIT } from "./format.ts";
 import { revocationText } from "./peers.ts";
 import { fields, table } from "./table.ts";
 

@@ -1,4 +1,6 @@
 /** Each command that Arctic shows must pass the CLI's own parsers. These tests do not run the commands. */
+
+import { messageOf } from "@arctic/core/internal/base";
 import type { Command } from "@oclif/core/command";
 import { parse } from "@oclif/core/parser";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
@@ -7,7 +9,6 @@ import { deviceFieldsFrom } from "../../src/devices/flags.ts";
 import { targetFrom } from "../../src/diagnosis/trace.ts";
 import { routeFrom } from "../../src/flags/route-flags.ts";
 import { scopesFrom } from "../../src/flags/scopes-flag.ts";
-import { messageOf } from "../../src/host/failure.ts";
 import { expiryFrom } from "../../src/license/license-file.ts";
 import { loadConfig } from "../../src/run.ts";
 import { INSERTED, textsWithCommands } from "../support/advice.ts";

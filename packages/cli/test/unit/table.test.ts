@@ -1,6 +1,6 @@
+import { agoText, bytesText } from "@arctic/client/portable";
 import { peerId, samplePeer } from "@arctic/testkit/cli/samples.ts";
 import { expect, test } from "vitest";
-import { agoText, bytesText } from "../../src/view/format.ts";
 import { peersTable } from "../../src/view/peers.ts";
 import { fields, table } from "../../src/view/table.ts";
 
@@ -61,7 +61,7 @@ test("the list of peers calls a peer down only if no member reaches it, as the s
 
 test("ages and sizes are short", () => {
   const now = Date.parse("2026-01-02T00:00:00Z");
-  expect(agoText("2026-01-01T23:59:48Z", now)).toBe("12s ago");
+  expect(agoText("2026-01-01T23:59:48Z", now)).toBe("12 s ago");
   expect(agoText("2026-01-02T00:00:05Z", now)).toBe("now");
   expect(agoText(undefined, now)).toBe("-");
   expect([0, 1023, 1024, 1536, 200 * 1024 * 1024, 1023 * 1024].map(bytesText)).toEqual([

@@ -5,7 +5,7 @@ import { type ChangeEffects, MAX_EFFECTS } from "@arctic/client/schema";
 import type { AnyDevice, Policy } from "@arctic/core/access";
 import { networksOfDevice } from "@arctic/core/access";
 import { delegatedGroups, ENROLMENTS, enrolmentsFrom } from "@arctic/core/internal";
-import { memoized } from "../base/memoized.ts";
+import { memoized } from "@arctic/core/internal/base";
 import { deviceRangeOf } from "../checks/draft.ts";
 import { fileSourceOf } from "../device-files/file-source.ts";
 import { freshFilesOf } from "../device-files/fresh-file.ts";

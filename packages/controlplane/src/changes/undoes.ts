@@ -13,7 +13,7 @@ import {
 import type { Rule } from "@arctic/core/access";
 import { policySubjectOf, SUSPENDED_EXPIRY, withNames } from "@arctic/core/access";
 import { selectorOfPeer } from "@arctic/core/internal";
-import { memoized } from "../base/memoized.ts";
+import { memoized } from "@arctic/core/internal/base";
 import { batchFrom } from "../history/batch.ts";
 import type { Step } from "../plan/planner.ts";
 import { clientNames } from "../records/client-names.ts";

@@ -3,7 +3,7 @@
 import type { PeerId } from "@arctic/core";
 import type { AnyDevice, Delegation, Device, DeviceSettings, Failover, ForwardedDomain } from "@arctic/core/access";
 import { type Access, failoverOf } from "@arctic/core/access";
-import { memoized } from "../base/memoized.ts";
+import { memoized } from "@arctic/core/internal/base";
 import { hasNames, hasResolverInFile } from "../host-plan/plan-resolver.ts";
 import { announcedKeysOf, deviceServiceOf } from "../records/device-service.ts";
 import { gatewayReportOf } from "../records/gateway-record.ts";

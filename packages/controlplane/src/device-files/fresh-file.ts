@@ -11,7 +11,7 @@ import {
   type Selection,
 } from "@arctic/core/access";
 import type { Cidr } from "@arctic/core/cidr";
-import { memoized } from "../base/memoized.ts";
+import { memoized } from "@arctic/core/internal/base";
 import { hostPortText, parseHostPort } from "../records/host-port.ts";
 import { cidrsFrom, isPublic, outermost, subtract, summaryOf } from "./routes.ts";
 

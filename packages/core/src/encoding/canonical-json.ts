@@ -1,5 +1,4 @@
 import * as LIMITS from "../base/limits.ts";
-import { isWellFormed } from "./utf8.ts";
 
 /**
  * RFC 8785 canonical JSON, restricted to what Arctic signs: plain objects, arrays, well-formed strings, finite numbers,
@@ -35,7 +34,7 @@ const PLAIN = /^[ !#-[\]-~]*$/;
 
 function writeString(value: string, path: (string | number)[]): string {
   if (PLAIN.test(value)) return `"${value}"`;
-  if (!isWellFormed(value)) throw complaint(path, "holds a lone surrogate");
+  if (!value.isWellFormed()) throw complaint(path, "holds a lone surrogate");
   // JSON.stringify escapes exactly as RFC 8785 section 3.2.2.2 asks for well-formed strings.
   return JSON.stringify(value);
 }

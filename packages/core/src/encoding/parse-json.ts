@@ -7,7 +7,7 @@
 
 import * as LIMITS from "../base/limits.ts";
 import type { JsonValue } from "./json.ts";
-import { isWellFormed, textFromUtf8 } from "./utf8.ts";
+import { textFromUtf8 } from "./utf8.ts";
 
 /**
  * Parses JSON from another peer. Throws a SyntaxError if two readers could see different values, or if the value could
@@ -124,7 +124,7 @@ function expect(reader: Reader, character: string): void {
 }
 
 function wellFormed(text: string): string {
-  if (!isWellFormed(text)) throw new SyntaxError("the JSON holds a lone surrogate");
+  if (!text.isWellFormed()) throw new SyntaxError("the JSON holds a lone surrogate");
   return text;
 }
 

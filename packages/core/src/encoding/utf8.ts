@@ -10,14 +10,9 @@ declare const TextDecoder: new (
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** True if every surrogate is one of a pair, so that the text has a UTF-8 form. */
-export function isWellFormed(text: string): boolean {
-  return text.isWellFormed();
-}
-
 /** UTF-8 of a well-formed text. Throws a TypeError on a lone surrogate, which has no UTF-8 form. */
 export function utf8FromText(text: string): Uint8Array {
-  if (!isWellFormed(text)) throw new TypeError("a lone surrogate has no UTF-8 form");
+  if (!text.isWellFormed()) throw new TypeError("a lone surrogate has no UTF-8 form");
   return encoder.encode(text);
 }
 

@@ -1,4 +1,4 @@
-import { backoffMs, TokenBucket } from "@arctic/core/internal/pacing";
+import { backoffMs, TokenBucket } from "@arctic/core/internal/base";
 import { expect, test } from "vitest";
 
 test("a pause doubles up to its limit, however often an attempt fails", () => {

@@ -1,8 +1,8 @@
 /** Displays the access matrix that the agent computes. */
 import type { AccessMatrix } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { type RequestError, request } from "../api/request.ts";
-import { countText } from "../parts/format.ts";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
 import type { State } from "../state/store.ts";
 import { CellDetails } from "./cell.tsx";

@@ -1,7 +1,7 @@
 /** The page that lists all devices, and shows which are connected and which need a new file. */
 import type { Device, DeviceState } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { Confirm } from "../parts/confirm.tsx";
-import { countText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";
 import { type Column, Refusal } from "../parts/parts.tsx";
 import { nameOf } from "../state/names.ts";

@@ -1,11 +1,11 @@
 import type { Device } from "@arctic/client";
 import { createBatch } from "@arctic/client/internal";
+import { countText } from "@arctic/client/portable";
 import { deviceRenaming, rulesNamingDevice } from "@arctic/controlplane";
 import { readName } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { RequestError, request } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
-import { countText } from "../parts/format.ts";
 import { readCurrentState } from "../state/live.ts";
 import type { State } from "../state/store.ts";
 

@@ -1,9 +1,10 @@
 /** Reads and shows the states that the agent computes for devices and their files. */
 import type { Device, DeviceState } from "@arctic/client";
+import { agoText } from "@arctic/client/portable";
 import { isSuspended } from "@arctic/core/access";
 import { useEffect, useState } from "preact/hooks";
 import { type RequestError, readPages } from "../api/request.ts";
-import { agoText, timeText } from "../parts/format.ts";
+import { timeText } from "../parts/format.ts";
 import { StateBadge } from "../parts/parts.tsx";
 
 /** The states are polled, because no event reports a handshake. */
@@ -70,7 +71,8 @@ export function Connection({ state }: { readonly state: DeviceState | undefined 
   const at = handshakeOf(state);
   return (
     <span title={state.text}>
-      <StateBadge state={connectionWord(state)} /> {at !== undefined && <time dateTime={at}>{agoText(at)}</time>}
+      <StateBadge state={connectionWord(state)} />{" "}
+      {at !== undefined && <time dateTime={at}>{agoText(at, Date.now())}</time>}
     </span>
   );
 }

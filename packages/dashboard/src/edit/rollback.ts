@@ -1,5 +1,6 @@
 import type { History, Peer } from "@arctic/client";
 import { createBatch } from "@arctic/client/internal";
+import { countText } from "@arctic/client/portable";
 import {
   blocksOf,
   changesOf,
@@ -19,7 +20,7 @@ import {
 } from "@arctic/controlplane";
 import { readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
-import { countText, timeText } from "../parts/format.ts";
+import { timeText } from "../parts/format.ts";
 import { readCurrentState } from "../state/live.ts";
 import { effectsOf } from "./effects.tsx";
 

@@ -1,6 +1,7 @@
 /** The history of a peer's links: a row for each link, and the charts of the selected one. */
 
 import type { Peer } from "@arctic/client";
+import { countText, rateText } from "@arctic/client/portable";
 import {
   type AskLinkHistory,
   type LinkSurvey,
@@ -11,7 +12,7 @@ import {
 } from "@arctic/controlplane";
 import { useEffect, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
-import { countText, lossText, millisText, rateText, timeText } from "../parts/format.ts";
+import { lossText, millisText, timeText } from "../parts/format.ts";
 import { Card, Table } from "../parts/parts.tsx";
 import { HistoryCharts } from "./history-charts.tsx";
 import "./links.css";

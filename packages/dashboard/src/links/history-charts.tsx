@@ -1,9 +1,10 @@
 /** Draws a link's round trip, loss and throughput over time. Outages and gaps are shaded, and no line crosses a gap. */
 
 import type { LinkPoint } from "@arctic/client";
+import { rateText } from "@arctic/client/portable";
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
-import { lossText, millisText, rateText, timeText } from "../parts/format.ts";
+import { lossText, millisText, timeText } from "../parts/format.ts";
 
 interface ChartKind {
   readonly title: string;

@@ -1,11 +1,11 @@
 /** The outages that this agent has recorded in the last 24 hours, and the changes that operators made in that time. */
 
 import type { LinkHistory, Peer } from "@arctic/client";
+import { agoText, countText } from "@arctic/client/portable";
 import { entriesOf, isAgent, secondsText } from "@arctic/controlplane";
 import { request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
 import { Folded } from "../parts/folded.tsx";
-import { agoText, countText } from "../parts/format.ts";
 import { Card, Refusal } from "../parts/parts.tsx";
 import { nameOf } from "../state/names.ts";
 import type { State } from "../state/store.ts";
@@ -58,7 +58,7 @@ function outagesText({ outage_count, down_seconds, outages }: Link): string {
   const last = outages.at(-1);
   const total = `${countText(outage_count, "outage")}, ${secondsText(down_seconds)}`;
   if (last === undefined || last.outcome === "unknown") return total;
-  return `${total}, ${last.outcome === "ongoing" ? "still down" : `until ${agoText(last.end)}`}`;
+  return `${total}, ${last.outcome === "ongoing" ? "still down" : `until ${agoText(last.end, Date.now())}`}`;
 }
 
 /** Reads the history of this agent's uplinks, and then of its path to each site. No request leaves the agent's host. */
@@ -84,7 +84,7 @@ export function RecentChanges({ state }: { readonly state: State }) {
           {entries.slice(0, SHOWN).map(({ id, at, by_name, summary }) => (
             <li key={id}>
               <span title={summary}>{summary}</span>
-              <small>{`${by_name}, ${agoText(at)}`}</small>
+              <small>{`${by_name}, ${agoText(at, Date.now())}`}</small>
             </li>
           ))}
         </ul>

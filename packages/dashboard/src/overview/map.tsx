@@ -1,7 +1,8 @@
 import type { Overview } from "@arctic/client";
+import { countText, rateText } from "@arctic/client/portable";
 import { siteState } from "@arctic/controlplane";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { countText, lossText, millisText, rateText } from "../parts/format.ts";
+import { lossText, millisText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";
 
 type SiteSummary = Overview["sites"][number];

@@ -1,6 +1,6 @@
 import type { Overview as AgentOverview } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { Folded } from "../parts/folded.tsx";
-import { countText } from "../parts/format.ts";
 import { Card } from "../parts/parts.tsx";
 import { pathsIn } from "../state/paths.ts";
 import type { State } from "../state/store.ts";

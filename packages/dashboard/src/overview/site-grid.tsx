@@ -1,7 +1,8 @@
 /** Shows many sites, which a map could not label. */
 import type { Overview } from "@arctic/client";
+import { rateText } from "@arctic/client/portable";
 import { siteState } from "@arctic/controlplane";
-import { millisText, rateText } from "../parts/format.ts";
+import { millisText } from "../parts/format.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";
 
 type SiteSummary = Overview["sites"][number];

@@ -1,8 +1,8 @@
+import { countText, rateText } from "@arctic/client/portable";
 import { siteState } from "@arctic/controlplane";
 import { request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
 import { useDeviceStates } from "../devices/states.tsx";
-import { countText, rateText } from "../parts/format.ts";
 import { StateBadge } from "../parts/parts.tsx";
 import { type Path, totalRateOf } from "../state/paths.ts";
 import { hasScope } from "../state/rights.ts";

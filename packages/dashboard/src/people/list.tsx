@@ -1,10 +1,11 @@
 /** The page that lists the people who sign in, and shows the delegation and the state of its gateways. */
 import type { Delegation, Person } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { readPages, request } from "../api/request.ts";
 import { useReading } from "../api/use-reading.ts";
 import { effectsOf } from "../edit/effects.tsx";
 import { Confirm, type Question } from "../parts/confirm.tsx";
-import { countText, timeText } from "../parts/format.ts";
+import { timeText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";
 import { Card, DescriptionList, Refusal, StateBadge } from "../parts/parts.tsx";
 import { nameOf } from "../state/names.ts";

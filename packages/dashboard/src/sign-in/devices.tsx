@@ -1,7 +1,8 @@
 /** Lists a person's devices, and adds and deletes them. */
 import type { PageDevice, PageSession } from "@arctic/client/internal";
+import { countText } from "@arctic/client/portable";
 import { useRef, useState } from "preact/hooks";
-import { countText, timeText } from "../parts/format.ts";
+import { timeText } from "../parts/format.ts";
 import { deleteDevice, enrol, type NewFile, replaceFile } from "./api.ts";
 import { labelFrom } from "./label.ts";
 import { Confirm, RefusalText, useAction } from "./parts.tsx";

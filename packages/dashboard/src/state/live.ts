@@ -1,4 +1,5 @@
 import type { ClusterEvent, Service } from "@arctic/client";
+import { messageOf } from "@arctic/core/internal/base";
 import { RequestError, readPages, request } from "../api/request.ts";
 import { followEvents } from "../api/shared-events.ts";
 import { hasScope } from "./rights.ts";
@@ -69,7 +70,7 @@ function showError(error: unknown): void {
   const isSignedOut = error instanceof RequestError && error.status === 401;
   if (isSignedOut) following.abort();
   const cause = isSignedOut ? (signInRefusal ?? error) : error;
-  const errorText = cause instanceof Error ? cause.message : String(cause);
+  const errorText = messageOf(cause);
   update({ errorText, ...(isSignedOut ? { session: "signed_out" } : {}) });
 }
 

@@ -1,4 +1,5 @@
 import {
+  bytesText,
   type FlowsView,
   flowDurationText,
   flowNotes,
@@ -9,7 +10,6 @@ import {
 import { useState } from "preact/hooks";
 import { RequestError } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
-import { bytesText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
 import type { State } from "../state/store.ts";

@@ -1,6 +1,5 @@
-import { type BusyMachine, type TopView, type TrafficRate, topNotes } from "@arctic/client/portable";
+import { type BusyMachine, rateText, type TopView, type TrafficRate, topNotes } from "@arctic/client/portable";
 import { useState } from "preact/hooks";
-import { rateText } from "../parts/format.ts";
 import { Card, type Column, Field, Table } from "../parts/parts.tsx";
 import type { State } from "../state/store.ts";
 import { gatewaysAmong, MachineCell, Notes } from "./parts.tsx";

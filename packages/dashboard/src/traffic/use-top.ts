@@ -1,5 +1,6 @@
 import type { Top } from "@arctic/client";
 import { type GatewayReply, mergeTop, type TopView, topRowsToAsk } from "@arctic/client/portable";
+import { messageOf } from "@arctic/core/internal/base";
 import { useEffect, useState } from "preact/hooks";
 import { currentState } from "../state/store.ts";
 import { gatewaysAmong, pollOf } from "./parts.tsx";
@@ -36,7 +37,7 @@ export function useTop(peerId: string): LiveTop {
       try {
         await poll(gateways, show);
       } catch (error) {
-        if (isCurrent) setLive({ errorText: error instanceof Error ? error.message : String(error) });
+        if (isCurrent) setLive({ errorText: messageOf(error) });
       }
       if (isCurrent) timer = setTimeout(measure, PAUSE_MS);
     };

@@ -1,6 +1,6 @@
+import { rateText } from "@arctic/client/portable";
 import { useEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
-import { rateText } from "../parts/format.ts";
 
 /** The rates in both directions at a moment, in bits per second. */
 export interface Sample {

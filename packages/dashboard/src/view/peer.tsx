@@ -1,8 +1,9 @@
 import type { Peer, Report } from "@arctic/client";
+import { bytesText, rateText } from "@arctic/client/portable";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { LinkHistoryCard } from "../links/history-card.tsx";
-import { bytesText, lossText, millisText, rateText } from "../parts/format.ts";
+import { lossText, millisText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";
 import { Card, DescriptionList, PeerBadge, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { nameOf } from "../state/names.ts";

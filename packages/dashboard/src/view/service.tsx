@@ -1,8 +1,8 @@
 import type { Service } from "@arctic/client";
+import { bytesText } from "@arctic/client/portable";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
-import { bytesText } from "../parts/format.ts";
 import { Card, DescriptionList, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { setService } from "../state/live.ts";
 import { nameOf } from "../state/names.ts";

@@ -3,7 +3,8 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { fault, faultText, type MissingWireguard } from "@arctic/core/faults";
-import { LastFailure, messageOf } from "../base/linux/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
+import { LastFailure } from "../base/linux/log.ts";
 import { HERE, releaseInnerNamespace } from "../base/linux/namespace.ts";
 import type { ActivityReport } from "../base/path-reports.ts";
 import { LeasedAddresses } from "../kernel/dhcp/leased-addresses.ts";

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, type FaultCode, fault, faultText } from "@arctic/core/faults";
-import { messageOf } from "../base/linux/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import type { PacketLog } from "../base/linux/netlink/packet-log.ts";
 import { PEGASUS_CONTROL_TIMING } from "../base/timing/pegasus.ts";
 import type { HostAccess } from "../kernel/reconcile/reconciler.ts";

@@ -1,5 +1,5 @@
 import { fault, faultText } from "@arctic/core/faults";
-import { messageOf } from "../base/linux/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import { HERE } from "../base/linux/namespace.ts";
 import type { HostAccess } from "../kernel/reconcile/reconciler.ts";
 import { DEVICE_LINK } from "../plan/desired/names.ts";

@@ -1,8 +1,8 @@
 /** Runs the dnsmasq that answers the clients, and those behind it. */
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault } from "@arctic/core/faults";
+import { messageOf } from "@arctic/core/internal/base";
 import type { Log } from "../base/linux/log.ts";
-import { messageOf } from "../base/linux/log.ts";
 import type { Runner } from "../base/linux/runner.ts";
 import { DNSMASQ_GROUP_TIMING } from "../base/timing/resolver.ts";
 import type { ResolverSettings } from "./configuration.ts";

@@ -1,10 +1,11 @@
 /** Runs dnsmasq without privileges, in a session of its own. It outlives the data plane, and the next data plane adopts it. */
 import { accessSync, constants, existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { chmod, mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readdir, readFile, rm } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { basename, dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
+import { writeAtomically } from "../base/linux/atomic-file.ts";
 import { HUNG, isStopped, watchForHang } from "../base/linux/hangs.ts";
 import { withoutSysAdmin } from "../base/linux/prerequisites.ts";
 import { type Runner, startProcess } from "../base/linux/runner.ts";
@@ -186,9 +187,7 @@ export class Dnsmasq {
 /** Returns false if the file has this text already. */
 async function replaceFile(path: string, text: string): Promise<boolean> {
   if ((await readFile(path, "utf8").catch(() => undefined)) === text) return false;
-  await writeFile(`${path}.new`, text);
-  await chmod(`${path}.new`, 0o644);
-  await rename(`${path}.new`, path);
+  await writeAtomically(path, text, 0o644);
   return true;
 }
 

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { messageOf } from "@arctic/core/internal/base";
 import { deviceIpv6Address } from "@arctic/core/match";
 import * as z from "zod";
-import { messageOf } from "../base/linux/log.ts";
 import type { StateDir } from "../base/linux/state-dir.ts";
 import { readUdpListeners } from "../base/linux/udp-listeners.ts";
 import { DEVICE_TUNNEL_TIMING } from "../base/timing/tempest.ts";

@@ -1,4 +1,4 @@
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import * as z from "zod";
 import { HANDSHAKE_FRESH_MS, PEER_KEYS_TIMING } from "../base/timing/tempest.ts";
 import type { DesiredTunnelPeer } from "../plan/desired/desired.ts";

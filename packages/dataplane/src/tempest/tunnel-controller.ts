@@ -1,7 +1,7 @@
 import { createSocket } from "node:dgram";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault } from "@arctic/core/faults";
-import { messageOf } from "../base/linux/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import type { StateDir } from "../base/linux/state-dir.ts";
 import { profileOf } from "../base/path-profiles.ts";
 import { METERED_KEEPALIVE_S, TUNNEL_CONTROLLER_TIMING } from "../base/timing/tempest.ts";

@@ -1,4 +1,5 @@
 import type { Rejection, RejectionCode } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 
 /** The kind of failure that an error reports. `RejectionCode` contributes core's codes. */
 export type HostErrorCode =
@@ -82,11 +83,7 @@ export function damagedError(store: string, reason: string): HostError {
 
 /** The error for a change that did not reach the store. */
 export function unsavedError(store: string, cause: unknown): HostError {
-  return new HostError("store_failed", `nothing could be saved in ${store}: ${reasonOf(cause)}`);
-}
-
-export function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message || error.name : String(error);
+  return new HostError("store_failed", `nothing could be saved in ${store}: ${messageOf(cause)}`);
 }
 
 /** Puts the subject in front of a HostError's message. Returns any other error unchanged. */

@@ -1,7 +1,8 @@
 /** Checks the application's values with its own schemas. See https://standardschema.dev. */
 import type { JsonValue } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { HostError, reasonOf } from "./host-error.ts";
+import { HostError } from "./host-error.ts";
 
 /**
  * Returns a JSON copy of a value, after validating that JSON as every reader will. Throws HostError if the schema
@@ -51,6 +52,6 @@ function textOf(value: unknown): string | undefined {
   try {
     return JSON.stringify(value);
   } catch (error) {
-    throw new HostError("value_refused", `the value is not JSON: ${reasonOf(error)}`);
+    throw new HostError("value_refused", `the value is not JSON: ${messageOf(error)}`);
   }
 }

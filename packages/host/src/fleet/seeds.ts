@@ -1,7 +1,7 @@
 /** Dials the addresses that the application has given, so that a node finds its fleet, and the parts of a fleet meet. */
 
 import type { ClusterNode, PeerBody, PeerId } from "@arctic/core";
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import { clock } from "../base/clock.ts";
 import { HostError } from "../base/host-error.ts";
 import type { Device, DialOutcome } from "../device/device.ts";

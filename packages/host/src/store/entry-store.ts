@@ -1,7 +1,8 @@
 import { recordKey, type SignedRecord } from "@arctic/core";
 import { type Change, type Store, type StoredState, StoreError } from "@arctic/core/host";
+import { messageOf } from "@arctic/core/internal/base";
 import { frozenBeside } from "@arctic/core/internal/fleet";
-import { damagedError, reasonOf } from "../base/host-error.ts";
+import { damagedError } from "../base/host-error.ts";
 import { inSlices } from "../base/slices.ts";
 import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
 
@@ -191,7 +192,7 @@ export class EntryStore implements Store {
       await this.#backend.write(new Map(texts) as Map<string, string | undefined>);
     } catch (error) {
       this.#hasFailed = true;
-      throw error instanceof StoreError ? error : new StoreError("failed", reasonOf(error));
+      throw error instanceof StoreError ? error : new StoreError("failed", messageOf(error));
     } finally {
       this.#saving = undefined;
     }

@@ -1,5 +1,6 @@
 import { StoreError } from "@arctic/core/host";
-import { HostError, reasonOf } from "../base/host-error.ts";
+import { messageOf } from "@arctic/core/internal/base";
+import { HostError } from "../base/host-error.ts";
 import { lockPage } from "../base/page-lock.ts";
 import type { Backend, Entries } from "./backend.ts";
 
@@ -28,7 +29,7 @@ export async function indexedDbBackend(
   void navigator.storage?.persist?.().catch(() => undefined);
   let database = await openDatabase(name, true).catch((error: unknown) => {
     release();
-    throw new HostError("store_failed", `${name} cannot be opened: ${reasonOf(error)}`);
+    throw new HostError("store_failed", `${name} cannot be opened: ${messageOf(error)}`);
   });
   let isClosed = false;
 

@@ -3,7 +3,8 @@ import { dirname, resolve } from "node:path";
 import { setImmediate } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { StoreError } from "@arctic/core/host";
-import { damagedError, HostError, reasonOf } from "../base/host-error.ts";
+import { messageOf } from "@arctic/core/internal/base";
+import { damagedError, HostError } from "../base/host-error.ts";
 import { inSlices } from "../base/slices.ts";
 import { hasChecksum, usesLog } from "../stored/wal-file.ts";
 import { type Backend, type Entries, HINT_PREFIX } from "./backend.ts";
@@ -47,7 +48,7 @@ export async function sqliteBackend(name: string): Promise<Backend> {
     await unlock?.();
     if (error instanceof HostError) throw error;
     if (isBusy(error)) throw inUseError(name);
-    const reason = reasonOf(error);
+    const reason = messageOf(error);
     if (isDamaged(error)) throw damagedError(name, reason);
     throw new HostError("store_failed", `${name} cannot be opened: ${isDiskFull(name) ? "the disk is full" : reason}`);
   }

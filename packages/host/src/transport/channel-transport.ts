@@ -1,7 +1,7 @@
 import type { Crypto, LinkId } from "@arctic/core";
 import { Channel } from "@arctic/core/channel";
 import type { Clock, DialRequest, Transport, TransportEvent } from "@arctic/core/host";
-import { reasonOf } from "../base/host-error.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import type { Pipe } from "./pipe.ts";
 
 export interface ChannelTransportOptions {
@@ -72,7 +72,7 @@ export class ChannelTransport implements Transport {
           this.#emit({ type: "opened", direction: "out", link, binding, dial, address });
         this.#adopt(pipe, undefined, opened, () => failed("the connection was closed during setup"));
       },
-      (error: unknown) => failed(reasonOf(error)),
+      (error: unknown) => failed(messageOf(error)),
     );
   }
 

@@ -14,7 +14,7 @@ import {
 import { canonicalJson, isTombstone, msFromRfc3339, type PeerId } from "@arctic/core";
 import { SESSION_CLAIMS } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
-import { TokenBucket } from "@arctic/core/internal/pacing";
+import { TokenBucket } from "@arctic/core/internal/base";
 import type { Clock } from "../../base/host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { noteAbsences } from "../../peer/presence.ts";

@@ -1,7 +1,7 @@
 import type { History } from "@arctic/client/schema";
 import { ENROLMENT_TYPES, Refusal, SCOPE_BY_TYPE } from "@arctic/controlplane/agent";
 import { includesScope, isId, type PeerId, rfc3339FromMs } from "@arctic/core";
-import { messageOf } from "../../base/host/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import type { HistoryStore, Position } from "../../storage/history/history-store.ts";
 import { type Call, type Handlers, relayTo, reply } from "../resources/context.ts";
 

@@ -14,8 +14,9 @@ import {
   subjectsOf,
 } from "@arctic/controlplane/agent";
 import type { Millis, SignedRecord } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 import type { Clock } from "../../base/host/clock.ts";
-import { type Log, messageOf } from "../../base/host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { HistoryStore } from "../../storage/history/history-store.ts";
 

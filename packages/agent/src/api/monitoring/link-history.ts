@@ -1,6 +1,6 @@
 import { Refusal } from "@arctic/controlplane/agent";
 import { rfc3339FromMs } from "@arctic/core";
-import { messageOf } from "../../base/host/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import { DAY_MS } from "../../monitoring/link-history/measurements.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 

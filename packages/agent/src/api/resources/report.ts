@@ -1,8 +1,8 @@
 import type { Report } from "@arctic/client/schema";
 import { bodyOf, isDown, liveServices, networkEntries, Refusal } from "@arctic/controlplane/agent";
 import { includesScope, type PeerView, ROLES, rfc3339FromMs, type Scope, type ServiceId } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 import type { DataplaneClient } from "@arctic/dataplane";
-import { messageOf } from "../../base/host/log.ts";
 import { AGENT_VERSION } from "../../base/host/version.ts";
 import { interfaceNetworks } from "../../gateway/network/own-addresses.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";

@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { messageOf } from "../host/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import { DEFAULT_CONFIG_PATH } from "./config.ts";
 import { SETTINGS, type Setting } from "./settings.ts";
 

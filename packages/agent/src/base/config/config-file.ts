@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
+import { messageOf } from "@arctic/core/internal/base";
 import { foldedWord, textFromFile, withPlainSpaces } from "@arctic/core/readers";
 import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from "yaml";
-import { messageOf } from "../host/log.ts";
 
 /** The settings in a configuration file, before validation. */
 export interface SettingsFile {

@@ -1,8 +1,6 @@
 import { hideSecrets } from "@arctic/client/portable";
 import { createLog as createLines } from "@arctic/dataplane";
 
-export { messageOf } from "@arctic/dataplane";
-
 export type LogLevel = "debug" | "info" | "warn" | "error";
 
 /** Writes one line for each event. `event` is its name. Fields are snake_case and never contain a secret. */

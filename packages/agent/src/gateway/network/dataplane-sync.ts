@@ -2,7 +2,7 @@
 
 import type { PeerId } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs, messageOf } from "@arctic/core/internal/base";
 import type {
   ActivityReport,
   DataplaneIdentity,
@@ -17,7 +17,7 @@ import type {
 } from "@arctic/dataplane";
 import { PLAN_LEVEL } from "@arctic/dataplane/internal/plan";
 import type { Clock } from "../../base/host/clock.ts";
-import { type Log, messageOf } from "../../base/host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import type { DeviceSync } from "../failover/device-sync.ts";
 import { type DataplaneLink, identityOf } from "./dataplane-link.ts";
 import { LastingFaults } from "./lasting-faults.ts";

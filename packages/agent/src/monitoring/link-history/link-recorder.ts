@@ -3,8 +3,9 @@
 import type { DatabaseSync } from "node:sqlite";
 import type { LinkHistory, LinkRecord } from "@arctic/client/schema";
 import { type Millis, type PeerId, rfc3339FromMs } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 import type { Clock } from "../../base/host/clock.ts";
-import { type Log, messageOf } from "../../base/host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import { Batcher, MAX_PAUSE_MS, type Reading, SAMPLE_EVERY_MS } from "./batcher.ts";
 import { LinkReader, type LinkSource } from "./link-reader.ts";
 import type { LinkStore } from "./link-store.ts";

@@ -4,7 +4,7 @@
 
 import { rfc3339FromMs } from "@arctic/core";
 import type { Fault } from "@arctic/core/faults";
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import type { ProblemEvent } from "./events.ts";
 import type { Observation } from "./observation.ts";
 import { createTracker, type OpenProblem, openProblems, type Tracker, track } from "./tracker.ts";

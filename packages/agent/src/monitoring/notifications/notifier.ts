@@ -2,9 +2,10 @@
 import { isDeepStrictEqual } from "node:util";
 import type { ClusterView } from "@arctic/controlplane";
 import { type Fault, faultText } from "@arctic/core/faults";
+import { messageOf } from "@arctic/core/internal/base";
 import type { AgentConfig } from "../../base/config/settings.ts";
 import type { Clock } from "../../base/host/clock.ts";
-import { type Log, messageOf } from "../../base/host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import { formatOf, postOf, type Webhook } from "./formats.ts";
 import {
   type Batch,

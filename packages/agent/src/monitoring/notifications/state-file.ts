@@ -1,6 +1,8 @@
 /** Keeps the open problems and the undelivered events across restarts. The file does not contain the URL. */
+
+import { messageOf } from "@arctic/core/internal/base";
 import * as z from "zod";
-import { type Log, messageOf } from "../../base/host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import { readSecretFile, removeFile, replaceSecretFile } from "../../base/host/secret-file.ts";
 import { eventSchema, problemSchema } from "./events.ts";
 import { NOTHING_SAVED, type Saved } from "./machine.ts";

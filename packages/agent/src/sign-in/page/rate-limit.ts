@@ -1,4 +1,4 @@
-import { TokenBucket } from "@arctic/core/internal/pacing";
+import { TokenBucket } from "@arctic/core/internal/base";
 
 /** The number of buckets is bounded, because visitors choose their own addresses. */
 const MAX_BUCKETS = 10_000;

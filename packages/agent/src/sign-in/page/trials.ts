@@ -3,7 +3,7 @@
 import type { SignInCheck, SignInTest } from "@arctic/client/schema";
 import { endpointOf, fileSourceOf, hostOf, isPrivateHost } from "@arctic/controlplane/agent";
 import type { Delegation } from "@arctic/core/access";
-import { messageOf } from "@arctic/dataplane";
+import { messageOf } from "@arctic/core/internal/base";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Identity } from "../provider/claims.ts";
 import { ProviderFailure } from "../provider/failure.ts";

@@ -1,6 +1,5 @@
 /** Reads a gateway's people from its records, and spreads changed people over the records again. Pure. */
 
-import { memoized } from "@arctic/controlplane/agent";
 import { canonicalJson, type JsonObject, type LiveRecord } from "@arctic/core";
 import {
   COMMON_LEASE_ID,
@@ -9,6 +8,7 @@ import {
   type PeopleBody,
   peopleIn,
 } from "@arctic/core/internal";
+import { memoized } from "@arctic/core/internal/base";
 
 export interface OwnDevice {
   readonly label: string;

@@ -3,6 +3,7 @@
  * (https://openid.net/specs/openid-connect-core-1_0.html).
  */
 import type { Delegation } from "@arctic/core/access";
+import { messageOf } from "@arctic/core/internal/base";
 import type {
   ClientAuth,
   Configuration,
@@ -11,7 +12,6 @@ import type {
   TokenEndpointResponseHelpers,
 } from "openid-client";
 import type { Clock } from "../../base/host/clock.ts";
-import { messageOf } from "../../base/host/log.ts";
 import {
   authorizationParameters,
   type Claims,

@@ -1,6 +1,6 @@
 import type { Delegation } from "@arctic/core/access";
+import { messageOf } from "@arctic/core/internal/base";
 import type { Clock } from "../../base/host/clock.ts";
-import { messageOf } from "../../base/host/log.ts";
 import type { IssuerCheck, ProviderClient } from "../../peer/sign-in-control.ts";
 import type { Identity } from "./claims.ts";
 import { ProviderFailure } from "./failure.ts";

@@ -1,7 +1,7 @@
 import type { Delegation } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
 import { DELEGATION, DEVICE_LOG } from "@arctic/core/internal";
-import { messageOf } from "../../base/host/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
 import type {
   DelegatedControl,

@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { complaintOfLicenseRoot, type LicenseRoot, parseJson } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 import { textFromFile } from "@arctic/core/readers";
-import { messageOf } from "../../base/host/log.ts";
 
 /**
  * Loads the roots that may sign licenses: a JSON array of `{key_id, public_key, customer_id?}`. Returns an empty list

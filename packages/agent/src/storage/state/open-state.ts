@@ -1,8 +1,9 @@
 import { existsSync } from "node:fs";
 import type { Crypto, Identity } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 import type { TlsIdentity } from "@arctic/dataplane";
 import type { Clock } from "../../base/host/clock.ts";
-import { type Log, messageOf } from "../../base/host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import { prepareStateDir, replaceSecretFile } from "../../base/host/secret-file.ts";
 import { incompleteError, isDiskFull, sizeOf } from "../store/database-file.ts";
 import { GuardedStore, type StoreMeters } from "../store/guarded-store.ts";

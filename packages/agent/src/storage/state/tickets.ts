@@ -1,8 +1,9 @@
 import { bytes32, peerId } from "@arctic/client/schema";
 import { type Millis, type PeerId, parseJson, type SignedRecord } from "@arctic/core";
 import { StoreError } from "@arctic/core/host";
+import { messageOf } from "@arctic/core/internal/base";
 import * as z from "zod";
-import { type Log, messageOf } from "../../base/host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import { readSecretFile, removeFile, replaceSecretFile } from "../../base/host/secret-file.ts";
 import { setAside } from "./agent-files.ts";
 

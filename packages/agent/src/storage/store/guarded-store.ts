@@ -7,8 +7,9 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { isRestriction, StoreError } from "@arctic/core/host";
+import { messageOf } from "@arctic/core/internal/base";
 import type { Clock } from "../../base/host/clock.ts";
-import { type Log, messageOf } from "../../base/host/log.ts";
+import type { Log } from "../../base/host/log.ts";
 import type { Reserve } from "./reserve.ts";
 import type { Snapshot, Store, StoreChange } from "./store.ts";
 

@@ -1,5 +1,5 @@
 import type { DatabaseSync } from "node:sqlite";
-import { messageOf } from "../../base/host/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 
 /** Takes the database from the previous schema version to the version `to`. */
 export interface Migration {

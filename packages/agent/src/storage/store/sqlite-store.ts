@@ -9,7 +9,7 @@ import {
   recordKey,
   type SignedRecord,
 } from "@arctic/core";
-import { messageOf } from "../../base/host/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import {
   isSqliteError,
   lockFor,

@@ -1,10 +1,11 @@
+import { countText } from "@arctic/client/portable";
+import { messageOf } from "@arctic/core/internal/base";
 import { unlessForbidden } from "../../access/observe.ts";
 import { environmentOf } from "../../host/environment.ts";
-import { configFailure, EXIT, Failure, messageOf } from "../../host/failure.ts";
+import { configFailure, EXIT, Failure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { dnsNamesOf, namedPeers, namedServices, writeNames } from "../../session/name-cache.ts";
 import { savePeers } from "../../session/update-config.ts";
-import { countText } from "../../view/format.ts";
 
 export default class CacheRefresh extends ClusterCommand {
   static override summary = "Update the names that shell completion offers.";

@@ -1,9 +1,9 @@
+import { agoText } from "@arctic/client/portable";
 import { DEFAULT_CACHE_TTL_SECONDS } from "../../config/config.ts";
 import { configPathOf, readConfig } from "../../config/config-file.ts";
 import { environmentOf } from "../../host/environment.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
 import { readNames } from "../../session/name-cache.ts";
-import { agoText } from "../../view/format.ts";
 import { table } from "../../view/table.ts";
 
 export default class CacheStatus extends BaseCommand {

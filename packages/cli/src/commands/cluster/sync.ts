@@ -1,6 +1,6 @@
+import { countText } from "@arctic/client/portable";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { clientOfTarget } from "../../session/target.ts";
-import { countText } from "../../view/format.ts";
 
 export default class ClusterSync extends ClusterCommand {
   static override summary = "Start a gossip round with all connected peers now.";

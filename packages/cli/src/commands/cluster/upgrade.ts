@@ -1,8 +1,9 @@
 import { ApiError, type Client, ConnectionError, upgradedClientId } from "@arctic/client";
 import { type ClusterId, founderOf } from "@arctic/core";
+import { messageOf } from "@arctic/core/internal/base";
 import { currentCluster, type KnownCluster, type KnownPeer, withCluster, withoutCluster } from "../../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../../config/config-file.ts";
-import { configFailure, EXIT, messageOf } from "../../host/failure.ts";
+import { configFailure, EXIT } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { openClient, pinned } from "../../session/clients.ts";
 import { timeoutMsOf } from "../../session/session.ts";

@@ -1,4 +1,5 @@
 import { dirname, isAbsolute, join } from "node:path";
+import { countText } from "@arctic/client/portable";
 import type { License } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { unlessForbidden } from "../../access/observe.ts";
@@ -26,7 +27,6 @@ import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";
 import { reportResolvers } from "../../names/state.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
-import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
 
 export default class ComposeApply extends ClusterCommand {

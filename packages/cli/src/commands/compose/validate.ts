@@ -1,7 +1,7 @@
+import { countText } from "@arctic/client/portable";
 import { fileWarnings } from "../../compose/checks.ts";
 import { composeAt, composePath, fileArgs, fileFlag, readingFlags, sayWarnings } from "../../flags/compose-flags.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
-import { countText } from "../../view/format.ts";
 
 export default class ComposeValidate extends BaseCommand {
   static override summary = "Check a compose file without contacting any agent.";

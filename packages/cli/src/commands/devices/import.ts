@@ -1,5 +1,6 @@
 import type { Client, DeviceInput, Peer, PolicyChange } from "@arctic/client";
 import { ConnectionError } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { MAX_IMPORTED } from "@arctic/client/schema";
 import { shortNames } from "@arctic/controlplane";
 import { lansBehind, readName, wireguardPublicKey } from "@arctic/core/access";
@@ -125,7 +126,7 @@ export default class DevicesImport extends PolicyCommand {
     this.print(flags, { added, not_carried_over: omissions }, () =>
       added.length === 0
         ? unchanged
-        : [`Imported ${countText(added)}. Existing files keep working.`, ...advice].join("\n"),
+        : [`Imported ${countText(added.length, "device")}. Existing files keep working.`, ...advice].join("\n"),
     );
   }
 
@@ -160,7 +161,7 @@ export default class DevicesImport extends PolicyCommand {
       const paths = files.map(({ path }) => path);
       const written = paths.length === 0 ? "" : ` The private keys are only in ${shortNames(paths)}.`;
       this.print(flags, { added, files: paths }, () =>
-        added.length + paths.length === 0 ? NOTHING_NEW : `Added ${countText(added)}.${written}`,
+        added.length + paths.length === 0 ? NOTHING_NEW : `Added ${countText(added.length, "device")}.${written}`,
       );
     } catch (error) {
       throw withNextStep(
@@ -188,8 +189,6 @@ export default class DevicesImport extends PolicyCommand {
 }
 
 const NOTHING_NEW = "The file has no new devices. Nothing was changed.";
-
-const countText = ({ length }: readonly string[]): string => `${length} ${length === 1 ? "device" : "devices"}`;
 
 /** Returns the names of the new devices. */
 async function add(client: Client, changes: readonly PolicyChange[]): Promise<string[]> {

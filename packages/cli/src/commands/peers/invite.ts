@@ -1,4 +1,5 @@
 import { MAX_TICKET_USES } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { addSite, type SiteFlags, siteChange } from "../../access/changes.ts";
@@ -9,7 +10,6 @@ import { usageFailure } from "../../host/failure.ts";
 import { askText } from "../../host/prompt.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
 import { invite, inviteSeveral, joinInstructions, noteIfPrivate, ticketIssuer } from "../../ticket/invite.ts";
-import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
 
 export default class PeersInvite extends PolicyCommand {

@@ -1,3 +1,4 @@
+import { countText } from "@arctic/client/portable";
 import { isPersonId } from "@arctic/core/internal";
 import { descriptionFlag, descriptionFrom } from "../../access/flags.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
@@ -6,7 +7,6 @@ import { warn } from "../../devices/warnings.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 import { personArg, pickPerson } from "../../sign-in/pick-person.ts";
 import { personText } from "../../sign-in/view.ts";
-import { countText } from "../../view/format.ts";
 import { oneLine } from "../../view/table.ts";
 
 export default class PeopleBlock extends PolicyCommand {

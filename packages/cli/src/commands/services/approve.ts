@@ -1,4 +1,5 @@
 import type { Service } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { warnOfOutdated } from "../../access/view.ts";
@@ -6,7 +7,6 @@ import { usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickService } from "../../session/pick.ts";
-import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
 import { type NameById, namesOf } from "../../view/services.ts";
 import { table } from "../../view/table.ts";

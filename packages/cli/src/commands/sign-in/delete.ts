@@ -1,8 +1,8 @@
+import { countText } from "@arctic/client/portable";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
-import { countText } from "../../view/format.ts";
 import { oneLine } from "../../view/table.ts";
 
 export default class SignInDelete extends PolicyCommand {

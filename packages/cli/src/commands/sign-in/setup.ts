@@ -1,4 +1,5 @@
 import { ApiError, type Client, type Delegation, type DelegationInput, type Peer } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { isEnded } from "@arctic/controlplane";
 import * as Flags from "@oclif/core/flags";
 import { PolicyCommand } from "../../access/policy-command.ts";
@@ -11,7 +12,6 @@ import { awaitPages } from "../../sign-in/closed-pages.ts";
 import { handOverSecret, readSecret } from "../../sign-in/secret.ts";
 import { defaultScopes, devicesEndedBy, termsFlags, termsFrom } from "../../sign-in/terms.ts";
 import { gatewayName, termsFields } from "../../sign-in/view.ts";
-import { countText } from "../../view/format.ts";
 import { say } from "../../view/output.ts";
 import { fields, oneLine } from "../../view/table.ts";
 

@@ -1,8 +1,8 @@
 import type { Peer, SignInGateway } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { askMembers } from "../../diagnosis/ask-members.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { gatewayName, NO_DELEGATION, termsFields } from "../../sign-in/view.ts";
-import { countText } from "../../view/format.ts";
 import { fields } from "../../view/table.ts";
 
 interface Gateway {

@@ -113,7 +113,7 @@ describe("a help desk asks a peer that is not the devices' gateway", () => {
   test("devices list shows the same state", async () => {
     expect(await office.founder.ok("devices list")).toMatch(/^laptop .* never /m);
     gatewaySaw({ since: ago(0), remembered: ago(2.5 * HOUR_MS) });
-    expect(await office.founder.ok("devices list")).toMatch(/^laptop .* 2h ago /m);
+    expect(await office.founder.ok("devices list")).toMatch(/^laptop .* 2 h ago /m);
   });
 
   test("a destination that the device's file does not route is named", async () => {

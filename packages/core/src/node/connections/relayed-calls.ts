@@ -1,6 +1,6 @@
 import * as LIMITS from "../../base/limits.ts";
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
-import { isWellFormed, utf8Length } from "../../encoding/utf8.ts";
+import { utf8Length } from "../../encoding/utf8.ts";
 import { encodeMessage, type MessageOf } from "../../gossip/message.ts";
 import type { PeerId } from "../../identity/id.ts";
 import type { CallId } from "../contract/input.ts";
@@ -94,7 +94,7 @@ export class RelayedCalls {
 
 /** Refuses a message for which the other side would close the link. */
 function checkSendable(message: MessageOf<"call"> | MessageOf<"answer">): Rejection | undefined {
-  if (!isWellFormed(message.body)) return rejectionOf("write_refused", "the body holds a lone surrogate");
+  if (!message.body.isWellFormed()) return rejectionOf("write_refused", "the body holds a lone surrogate");
   const length = utf8Length(encodeMessage(message));
   return length > LIMITS.frameBytes ? rejectionOf("frame_too_large", `${length} bytes`) : undefined;
 }

@@ -1,13 +1,12 @@
 import { describe, expect, it } from "vitest";
 import { compareBytes, concatBytes, equalBytes, lengthPrefixed } from "../../../src/encoding/framing.ts";
-import { isWellFormed, textFromUtf8, utf8FromText } from "../../../src/encoding/utf8.ts";
+import { textFromUtf8, utf8FromText } from "../../../src/encoding/utf8.ts";
 
 describe("UTF-8", () => {
   it("a text survives a round trip", () => {
     for (const text of ["", "abc", "häl😀lo", "\ufeffx", "\u0000"]) expect(textFromUtf8(utf8FromText(text))).toBe(text);
   });
   it("a lone surrogate has no UTF-8 form", () => {
-    expect(isWellFormed("a\ud800")).toBe(false);
     expect(() => utf8FromText("a\ud800")).toThrow(TypeError);
   });
   it("overlong forms, surrogates and stray bytes are refused", () => {

@@ -4,7 +4,7 @@
  */
 
 import { type Cidr, type IpAddress, isIpv4Mapped, maskAddress, networkOf, parseAnyAddress } from "@arctic/core/cidr";
-import { memoized } from "./memoized.ts";
+import { memoized } from "@arctic/core/internal/base";
 
 export {
   type Cidr,
@@ -40,7 +40,7 @@ export function parseCidr(text: string): Cidr | undefined {
   return cidr && { ...cidr };
 }
 
-const parsedCidr = memoized((text) => {
+const parsedCidr = memoized((text: string) => {
   const cidr = networkOf(text);
   return cidr?.network === parseAnyAddress(text.replace(/\/.*/, ""))?.value ? cidr : undefined;
 });

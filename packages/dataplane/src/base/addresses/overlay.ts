@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
+import { memoized } from "@arctic/core/internal/base";
 import { addressFromBytes, formatAddress } from "./cidr.ts";
-import { memoized } from "./memoized.ts";
 
 /**
  * Addresses and ids inside the tunnel. They are computed from the peer ids, so both ends know them without exchanging
@@ -18,7 +18,7 @@ export const VXLAN_GATEWAY = { 4: "169.254.77.1", 6: "fe80::1" } as const;
 const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 /** The overlay address: 48 fixed bits, then the 80 random bits of the peer id's ULID. */
-export const overlayAddress = memoized((peerId) => {
+export const overlayAddress = memoized((peerId: string) => {
   const address = addressFromBytes(Uint8Array.from([...OVERLAY_PREFIX, ...ulidRandomness(peerId)]));
   if (address === undefined) throw new Error(`${peerId}: an overlay address has 16 bytes`);
   return formatAddress(address);
@@ -29,10 +29,10 @@ export function pairVni(onePeerId: string, otherPeerId: string): number {
   return vniOf([onePeerId, otherPeerId].sort().join("\n"));
 }
 
-const vniOf = memoized((ids) => createHash("sha256").update(ids).digest().readUIntBE(0, 3) || 1);
+const vniOf = memoized((ids: string) => createHash("sha256").update(ids).digest().readUIntBE(0, 3) || 1);
 
 /** The MAC address of a peer on its VXLAN devices, derived from its id. */
-export const overlayMac = memoized((peerId) => macFrom(`arctic vxlan ${peerId}`));
+export const overlayMac = memoized((peerId: string) => macFrom(`arctic vxlan ${peerId}`));
 
 /** Derives a stable, locally administered unicast MAC address from a text. */
 export function macFrom(text: string): string {

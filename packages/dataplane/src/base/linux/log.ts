@@ -101,8 +101,6 @@ export class LastFailure {
   }
 }
 
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
-
 const KEPT_CHARS = 64 * 1024;
 
 /** Keeps the last lines of a log in memory, for reports about this process. */

@@ -1,6 +1,7 @@
-import { chmod, mkdir, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { chmod, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type * as z from "zod";
+import { writeAtomically } from "./atomic-file.ts";
 
 /** The data plane's folder (0700): keys, the last plan, allocated numbers, and the original values of sysctls. */
 export interface StateDir {
@@ -24,11 +25,7 @@ export interface StateDir {
 export async function openStateDir(path: string): Promise<StateDir> {
   await mkdir(path, { recursive: true, mode: 0o700 });
   await chmod(path, 0o700);
-  const writeText = async (name: string, text: string) => {
-    const target = join(path, name);
-    await writeFile(`${target}.new`, text, { mode: 0o600, flush: true });
-    await rename(`${target}.new`, target);
-  };
+  const writeText = (name: string, text: string) => writeAtomically(join(path, name), text, 0o600);
   const savedByName = new Map<string, string | undefined>();
   const state: StateDir = {
     path,

@@ -1,5 +1,6 @@
 import type { Fault, MissingWireguard } from "@arctic/core/faults";
-import { type Log, messageOf } from "../../base/linux/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
+import type { Log } from "../../base/linux/log.ts";
 import type { InnerNamespace } from "../../base/linux/namespace.ts";
 import { runOrThrow } from "../../base/linux/runner.ts";
 import type { StateDir } from "../../base/linux/state-dir.ts";

@@ -1,4 +1,5 @@
-import { type Log, messageOf } from "../../base/linux/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
+import type { Log } from "../../base/linux/log.ts";
 import type { StateDir } from "../../base/linux/state-dir.ts";
 import type { NetworkPlan } from "../../plan/contract/plan.ts";
 import { EMPTY_PLAN, PLAN_FILE, readPlan } from "./state-files.ts";

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { messageOf } from "@arctic/core/internal/base";
 import * as z from "zod";
 import { formatAddress } from "../../base/addresses/cidr.ts";
-import { type Log, messageOf } from "../../base/linux/log.ts";
+import type { Log } from "../../base/linux/log.ts";
 import { probeNeighbour } from "../../base/linux/netlink/neighbour-probes.ts";
 import { type Runner, runOrThrow } from "../../base/linux/runner.ts";
 import { listFrom } from "../../base/linux/tool-json.ts";

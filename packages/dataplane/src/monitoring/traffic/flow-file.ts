@@ -1,5 +1,6 @@
 import { existsSync, statSync } from "node:fs";
-import { type Log, messageOf } from "../../base/linux/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
+import type { Log } from "../../base/linux/log.ts";
 import type { FlowGap, FlowQuery, FlowSearch } from "./contract.ts";
 import { conditionOf } from "./flow-rows.ts";
 import { type FlowBatch, FlowStore } from "./flow-store.ts";

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { fault } from "@arctic/core/faults";
-import { type Log, messageOf } from "../../base/linux/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
+import type { Log } from "../../base/linux/log.ts";
 import type { Sysctls } from "../../base/linux/sysctl.ts";
 import { TRAFFIC_METER_TIMING } from "../../base/timing/traffic.ts";
 import type { EndedConnection } from "../../pegasus/contract.ts";

@@ -1,3 +1,4 @@
+import { setLatest } from "@arctic/core/internal/base";
 import * as z from "zod";
 import type { StateDir } from "../../base/linux/state-dir.ts";
 import { type KnownRate, knownRateSchema, MOST_KNOWN_RATES, pathKeyOf } from "../../base/path-reports.ts";
@@ -53,11 +54,7 @@ export class KnownRates {
   }
 
   #set(rate: KnownRate): void {
-    const key = pathKeyOf(rate);
-    this.#rateByPath.delete(key);
-    this.#rateByPath.set(key, rate);
-    const [oldest = key] = this.#rateByPath.keys();
-    if (this.#rateByPath.size > MOST_KNOWN_RATES) this.#rateByPath.delete(oldest);
+    setLatest(this.#rateByPath, pathKeyOf(rate), rate, MOST_KNOWN_RATES);
   }
 
   #save(): Promise<void> {

@@ -2,7 +2,7 @@
  * A token bucket that limits the duplicates on a path. During a download, duplicates take less than a tenth of the
  * path's traffic. Otherwise they may double the small flows, until queueing delay builds up. Pure.
  */
-import { TokenBucket } from "@arctic/core/internal/pacing";
+import { TokenBucket } from "@arctic/core/internal/base";
 import { DUPLICATE_BUDGET_TIMING } from "../../base/timing/repair.ts";
 
 const SHARE_BESIDE_DOWNLOAD = 0.08;

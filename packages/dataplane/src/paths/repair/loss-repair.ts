@@ -1,5 +1,5 @@
+import { messageOf } from "@arctic/core/internal/base";
 import { formatAddress, type IpAddress, parseSocketAddress } from "../../base/addresses/cidr.ts";
-import { messageOf } from "../../base/linux/log.ts";
 import { LOSS_REPAIR_TIMING } from "../../base/timing/repair.ts";
 import { hasTraffic } from "../../plan/contract/legs.ts";
 import type { LinkSample, PathRepair } from "../../plan/contract/loss-repair.ts";

@@ -1,4 +1,4 @@
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import { PATH_LOSS_TIMING } from "../../base/timing/repair.ts";
 import type { LinkSample } from "../../plan/contract/loss-repair.ts";
 import type { PathModel } from "../activity/path-model.ts";

@@ -1,4 +1,4 @@
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import { CHOICE_TIMING } from "../../base/timing/uplinks.ts";
 import type { UplinkSetting, UplinkState } from "../../plan/contract/uplinks.ts";
 

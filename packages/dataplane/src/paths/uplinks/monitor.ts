@@ -1,4 +1,4 @@
-import { TokenBucket } from "@arctic/core/internal/pacing";
+import { TokenBucket } from "@arctic/core/internal/base";
 import { MONITOR_TIMING } from "../../base/timing/uplinks.ts";
 import { type Probe, type Round, UplinkHealth } from "./health.ts";
 

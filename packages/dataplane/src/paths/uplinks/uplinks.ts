@@ -1,8 +1,8 @@
 import { connect } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { messageOf } from "@arctic/core/internal/base";
 import { formatAddress, type IpAddress } from "../../base/addresses/cidr.ts";
-import { messageOf } from "../../base/linux/log.ts";
 import { TCP_PROBE_TIMING, UPLINKS_TIMING } from "../../base/timing/uplinks.ts";
 import type { ProbeCounts } from "../../pegasus/paths/stun.ts";
 import type { NetworkPlan } from "../../plan/contract/plan.ts";

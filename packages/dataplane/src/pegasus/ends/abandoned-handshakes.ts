@@ -1,3 +1,4 @@
+import { setLatest } from "@arctic/core/internal/base";
 import * as TIMERS from "../flows/timers.ts";
 import type { Opening } from "./syn-packet.ts";
 
@@ -16,11 +17,7 @@ export class AbandonedHandshakes {
 
   note(ends: Ends, nowMs: number): void {
     const key = keyOf(ends);
-    this.#timeByPair.delete(key);
-    this.#timeByPair.set(key, nowMs);
-    if (this.#timeByPair.size <= MAX_PAIRS) return;
-    const [oldest = key] = this.#timeByPair.keys();
-    this.#timeByPair.delete(oldest);
+    setLatest(this.#timeByPair, key, nowMs, MAX_PAIRS);
   }
 
   /** Whether this client has lately abandoned a handshake with this server and port. */

@@ -1,3 +1,4 @@
+import { setLatest } from "@arctic/core/internal/base";
 import { type KnownRate, MOST_KNOWN_RATES, type PathEnds, pathKeyOf } from "../../base/path-reports.ts";
 import { PathRate } from "./congestion/path-rate.ts";
 
@@ -9,10 +10,7 @@ const rateByPath = new Map<string, PathRate>();
 export function pathRateOf(ends: PathEnds): PathRate {
   const key = pathKeyOf(ends);
   const rate = rateByPath.get(key) ?? new PathRate();
-  rateByPath.delete(key);
-  rateByPath.set(key, rate);
-  const [oldest = key] = rateByPath.keys();
-  if (rateByPath.size > MOST_KNOWN_RATES) rateByPath.delete(oldest);
+  setLatest(rateByPath, key, rate, MOST_KNOWN_RATES);
   return rate;
 }
 

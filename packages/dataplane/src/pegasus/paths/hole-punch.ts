@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import { formatAddress, parseAddress } from "../../base/addresses/cidr.ts";
 import { forbiddenKindOf } from "../../base/addresses/forbidden-addresses.ts";
 import { type PathProfile, profileOf } from "../../base/path-profiles.ts";

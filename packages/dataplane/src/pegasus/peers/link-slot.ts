@@ -1,4 +1,4 @@
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import type { Clock } from "../flows/clock.ts";

@@ -1,4 +1,4 @@
-import { TokenBucket } from "@arctic/core/internal/pacing";
+import { TokenBucket } from "@arctic/core/internal/base";
 import type { Clock } from "../flows/clock.ts";
 
 /**

@@ -1,4 +1,4 @@
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs } from "@arctic/core/internal/base";
 import { profileOf } from "../../base/path-profiles.ts";
 import type { PegasusPeer, PegasusUplink } from "../contract.ts";
 import * as TIMERS from "../flows/timers.ts";

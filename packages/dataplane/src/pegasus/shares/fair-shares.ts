@@ -1,3 +1,4 @@
+import { setLatest } from "@arctic/core/internal/base";
 import { formatAddress, type IpAddress } from "../../base/addresses/cidr.ts";
 import { FAIR_SHARES_TIMING } from "../../base/timing/pegasus.ts";
 import type { ExcessClient, SharedResource } from "../../plan/contract/excess.ts";
@@ -145,10 +146,7 @@ export class FairShares {
   report(client: IpAddress, resource: SharedResource): void {
     const address = formatAddress(client);
     const key = `${address} ${resource}`;
-    this.#reportsByKey.delete(key);
-    this.#reportsByKey.set(key, { address, resource, at: this.#options.now() });
-    const [oldest] = this.#reportsByKey.keys();
-    if (oldest !== undefined && this.#reportsByKey.size > REPORTED_CLIENTS) this.#reportsByKey.delete(oldest);
+    setLatest(this.#reportsByKey, key, { address, resource, at: this.#options.now() }, REPORTED_CLIENTS);
   }
 
   #admits(client: IpAddress, resource: CountedResource, usage: () => Usage): boolean {

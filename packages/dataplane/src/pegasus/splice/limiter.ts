@@ -1,4 +1,4 @@
-import { TokenBucket } from "@arctic/core/internal/pacing";
+import { TokenBucket } from "@arctic/core/internal/base";
 import { LIMITER_TIMING } from "../../base/timing/pegasus.ts";
 import { buffers, type PooledBuffer } from "../buffers/buffer-pool.ts";
 

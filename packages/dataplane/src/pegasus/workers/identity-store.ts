@@ -1,7 +1,8 @@
-import { createPrivateKey, type KeyObject, randomBytes, X509Certificate } from "node:crypto";
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { constants } from "node:fs";
-import { type FileHandle, link, mkdir, open, rename, rm, stat } from "node:fs/promises";
+import { type FileHandle, mkdir, open, stat } from "node:fs/promises";
 import path from "node:path";
+import { writeAtomically } from "../../base/linux/atomic-file.ts";
 import { createTlsIdentity, fingerprintOf, type TlsIdentity } from "../link/certificate.ts";
 
 /**
@@ -21,8 +22,8 @@ export async function openLinkIdentity(stateDir: string): Promise<TlsIdentity> {
     // The certificate is written first. A certificate without a key comes from an interrupted first start, and no peer
     // has seen it.
     const fresh = createTlsIdentity();
-    await writeDurably(certificatePath, fresh.certificate, 0o644, "replace");
-    await writeDurably(keyPath, fresh.privateKey, 0o600, "create");
+    await writeAtomically(certificatePath, fresh.certificate, 0o644, "replace");
+    await writeAtomically(keyPath, fresh.privateKey, 0o600, "create");
     return fresh;
   }
   if (certificate === undefined) throw new Error(`${certificatePath} is missing; restore it, or remove ${keyPath} too`);
@@ -95,24 +96,6 @@ async function openNoFollow(file: string): Promise<FileHandle | undefined> {
     if (code === "ELOOP") throw new Error(`${file} is a symbolic link; replace it with a regular file`);
     throw error;
   }
-}
-
-/** Writes a file atomically. `create` fails if the file exists. */
-async function writeDurably(file: string, text: string, mode: number, how: "create" | "replace"): Promise<void> {
-  const temporary = `${file}.${randomBytes(6).toString("hex")}.new`;
-  const handle = await open(temporary, constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL, mode);
-  try {
-    await handle.writeFile(text);
-    await handle.sync();
-    await handle.close();
-    if (how === "create") await link(temporary, file);
-    else await rename(temporary, file);
-  } finally {
-    await handle.close().catch(() => {});
-    await rm(temporary, { force: true });
-  }
-  const folder = await open(path.dirname(file), constants.O_RDONLY);
-  await folder.sync().finally(() => folder.close());
 }
 
 function octal(mode: number): string {

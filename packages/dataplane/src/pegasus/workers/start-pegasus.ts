@@ -1,6 +1,6 @@
 import net from "node:net";
+import { messageOf } from "@arctic/core/internal/base";
 import { hasBbr } from "../../base/linux/bbr.ts";
-import { messageOf } from "../../base/linux/log.ts";
 import { DroppedValues } from "../../base/linux/plausible.ts";
 import { type Pegasus, type PegasusLog, type PegasusOptions, RELAY_ENGINE } from "../contract.ts";
 import { flowsAtMost } from "../shares/descriptors.ts";

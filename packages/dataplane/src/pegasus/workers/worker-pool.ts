@@ -1,4 +1,4 @@
-import { backoffMs } from "@arctic/core/internal/pacing";
+import { backoffMs, messageOf } from "@arctic/core/internal/base";
 import type { PacketLog } from "../../base/linux/netlink/packet-log.ts";
 import type { DroppedValues } from "../../base/linux/plausible.ts";
 import type { ExitReport } from "../../plan/contract/exit-report.ts";
@@ -295,8 +295,4 @@ async function firstWorker(options: WorkerPoolOptions): Promise<WorkerProcess> {
   } catch (error) {
     throw new Error(`Pegasus cannot start a worker: ${messageOf(error)}. It needs CAP_NET_RAW; run it as root`);
   }
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }

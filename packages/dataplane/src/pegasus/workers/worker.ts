@@ -1,6 +1,7 @@
 import { fstatSync, statSync } from "node:fs";
 import { createServer } from "node:net";
 import { setFlagsFromString } from "node:v8";
+import { messageOf } from "@arctic/core/internal/base";
 import { reserveCallMemory, startPool } from "../../base/linux/inner-sockets.ts";
 import { libc } from "../../base/linux/libc.ts";
 import { returnMemoryWhenQuiet } from "../../base/linux/memory-return.ts";
@@ -74,7 +75,7 @@ async function sayHello(): Promise<void> {
     checkTransparent();
     send({ type: "hello", engine: RELAY_ENGINE, keepsRights });
   } catch (error) {
-    send({ type: "unable", reason: messageOf(error) });
+    send({ type: "unable", reason: shortMessageOf(error) });
   }
 }
 
@@ -100,7 +101,7 @@ function guarded<T>(report: () => T): T | undefined {
   try {
     return report();
   } catch (error) {
-    send({ type: "unreported", reason: messageOf(error) });
+    send({ type: "unreported", reason: shortMessageOf(error) });
     return undefined;
   }
 }
@@ -192,7 +193,7 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
     );
     send({ type: "ready" });
   } catch (error) {
-    send({ type: "failed", reason: messageOf(error) });
+    send({ type: "failed", reason: shortMessageOf(error) });
   }
 }
 
@@ -201,7 +202,7 @@ async function apply({ request, plan }: Extract<ToWorker, { type: "apply" }>): P
     await path?.apply(plan);
     send({ type: "applied", request });
   } catch (error) {
-    send({ type: "applied", request, error: messageOf(error) });
+    send({ type: "applied", request, error: shortMessageOf(error) });
   }
 }
 
@@ -230,6 +231,7 @@ function send(message: FromWorker): void {
   process.send?.(message, () => {});
 }
 
-function messageOf(error: unknown): string {
-  return (error instanceof Error ? error.message : String(error)).slice(0, 1000);
+/** A message to the parent process has a limited length. */
+function shortMessageOf(error: unknown): string {
+  return messageOf(error).slice(0, 1000);
 }

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { chmod, chown, lstat, mkdir, readFile, rm } from "node:fs/promises";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { dirname } from "node:path";
-import { messageOf } from "../../base/linux/log.ts";
+import { messageOf } from "@arctic/core/internal/base";
 import type { ActivityReport } from "../../base/path-reports.ts";
 import type { FlowQuery, FlowSearch, TopReport, TopRequest } from "../../monitoring/traffic/contract.ts";
 import { checkPlan } from "../../plan/contract/check-plan.ts";
