@@ -33,11 +33,6 @@ const LOSSY_PERCENTS = [20, 10, 5, 2];
 /** The warning keeps its threshold until the loss falls below this share of it. */
 const HYSTERESIS = 0.7;
 
-/** Returns the loss for a rate that was measured elsewhere. */
-export function pathLossOf(share: number): PathLoss {
-  return { share, overPercent: LOSSY_PERCENTS.find((percent) => 100 * share > percent) };
-}
-
 export class RecentLoss {
   #previous: Reading | undefined;
   /** The increases of the counters, oldest first. */
