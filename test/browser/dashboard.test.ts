@@ -349,9 +349,9 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     expect([...hosts]).toEqual([cluster.at(0).agent.address()]);
     expect(pageErrors.filter((text) => !/status of (400|401|404|409|412|422)/.test(text))).toEqual([]);
     const folder = new URL("../../packages/dashboard/dist/", import.meta.url);
-    const names = readdirSync(folder).filter((name) => name !== "sign-in");
+    const names = readdirSync(folder).filter((name) => name.endsWith(".gz"));
     const sizes = names.map((name) => readFileSync(new URL(name, folder)).length);
-    expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(150_000);
+    expect(sizes.reduce((sum, size) => sum + size, 0)).toBeLessThan(135_000);
   });
 
   it("ends the session when the operator signs out", async () => {

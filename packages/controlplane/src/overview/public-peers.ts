@@ -21,7 +21,7 @@ export function publicStandIn(peers: readonly Peer[]): Peer | undefined {
 }
 
 /** A peer behind NAT also announces its router's address, but only after its own. */
-function isPublic({ addresses, fixed_addresses = [] }: Peer): boolean {
+function isPublic({ addresses, fixed_addresses }: Peer): boolean {
   return [...addresses.slice(0, 1), ...fixed_addresses].some(isPublicAddress);
 }
 

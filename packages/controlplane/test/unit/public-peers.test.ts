@@ -8,7 +8,11 @@ const hq = samplePeer("alpha", {
   is_local: false,
   state: "connected",
 });
-const branch = samplePeer("beta", { addresses: ["192.168.178.2:8080", "203.0.113.2:8080"], is_local: true });
+const branch = samplePeer("beta", {
+  addresses: ["192.168.178.2:8080", "203.0.113.2:8080"],
+  fixed_addresses: [],
+  is_local: true,
+});
 const forwarded = { ...branch, fixed_addresses: branch.addresses };
 
 test("a cluster depends on one bare address although its branches announce their routers' addresses", () => {

@@ -20,24 +20,24 @@ beforeAll(async () => {
 });
 afterAll(() => office.remove());
 
-/** Wraps the client so that its agent appears to lack the routes added in 0.5. */
-function asOldAgent(client: Client): Client {
-  const notFound = () => Promise.reject(new ApiError("", 404, "NOT_FOUND", "there is no such route"));
-  return { ...client, getOverview: notFound, getAccessMatrix: notFound };
+/** Wraps the client so that the agent's states appear too large to be relayed. */
+function withoutStates(client: Client): Client {
+  const tooLarge = () => Promise.reject(new ApiError("", 413, "TOO_LARGE", "the reply is too large"));
+  return { ...client, getOverview: tooLarge, getAccessMatrix: tooLarge };
 }
 
-/** Compares two answers as JSON, ignoring round-trip times because they change constantly. */
+/** Compares two answers as JSON. Round-trip times change constantly, and only `access check` adds a device's state. */
 async function expectSame(read: (client: Client) => Promise<object>): Promise<void> {
   const plain = (value: object) =>
-    JSON.parse(JSON.stringify(value, (key, one) => (key === "rtt_ms" ? undefined : one)));
+    JSON.parse(JSON.stringify(value, (key, one) => (key === "rtt_ms" ? undefined : one)).replace(/; also, [^"]*/g, ""));
   const compare = async () => {
-    expect(plain(await read(asOldAgent(office.client)))).toEqual(plain(await read(office.client)));
+    expect(plain(await read(withoutStates(office.client)))).toEqual(plain(await read(office.client)));
     return true;
   };
   await expect.poll(compare, PATIENT).toBe(true);
 }
 
-test("the CLI shows the same states and the same matrix with an older agent", async () => {
+test("the CLI shows the same states and the same matrix if they are too large to be relayed", async () => {
   expect((await readOverview(office.client)).problems).not.toEqual([]);
   await expectSame(readOverview);
   await expectSame((client) => readAccessMatrix(client, {}));
