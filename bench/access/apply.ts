@@ -63,7 +63,6 @@ async function costOf(command: string, textFor: (port: number) => string, ...lat
   const authority = createAuthority();
   const dataplane = startScriptedDataplane(at("dataplane.sock"), { ...reportWith(["10.1.0.1/16"]), plan_level: 1 });
   dataplane.devicePort = 51_830;
-  dataplane.deviceReport = { can_import: true };
   const agent = await started(at("agent"), authority.rootsPath, { ARCTIC_DATAPLANE_SOCKET: at("dataplane.sock") });
   const env = { PATH: process.env.PATH, ARCTIC_CONFIG: at("config.yaml"), XDG_CACHE_HOME: at("cache") };
   const arctic = (...args: string[]) => promisify(execFile)(ARCTIC, args, { env, maxBuffer: 2 ** 28 });

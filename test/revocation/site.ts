@@ -51,7 +51,6 @@ export class Site {
     this.#socketPath = join(folder, `${name}.sock`);
     this.#dataplane = startScriptedDataplane(this.#socketPath, reportWith([lanAddress]));
     this.#dataplane.devicePort = 51_820;
-    this.#dataplane.deviceReport = { can_import: true };
     subscribe(REQUEST_CHANNEL, this.#setDateHeader);
   }
 

@@ -147,7 +147,6 @@ it("an agent opens the state of 0.5, with its revoked keys, device files and fai
   const dataplane = startScriptedDataplane(dataplaneSocket, reportWith(["10.1.0.2/24"]));
   onTestFinished(dataplane.close);
   dataplane.devicePort = 51_830;
-  dataplane.deviceReport = { can_share: true };
   const config = { stateDir: at("state"), allowLoopbackPeers: false, dataplaneSocket };
   const agent = await startTestAgent(at("roots.json"), config);
   onTestFinished(agent.remove);
@@ -196,7 +195,6 @@ it("an agent opens the state of 0.7, with its suspension, rules for a gateway an
   travelTo(now);
   const dataplane = startScriptedDataplane(at("dataplane.sock"), reportWith(["10.1.0.1/24"]));
   dataplane.devicePort = 51_830;
-  dataplane.deviceReport = { can_share: true, can_import: true };
   onTestFinished(() => dataplane.close());
   const agent = await startTestAgent(at("roots.json"), {
     stateDir: at("state"),

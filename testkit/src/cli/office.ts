@@ -25,7 +25,6 @@ export async function startOffice(size: number, gateways = 1, settings: Partial<
   const startGateway = (socket: string, address: string) => {
     const dataplane = startScriptedDataplane(at(socket), reportWith([address]));
     dataplane.devicePort = 51_830;
-    dataplane.deviceReport = { can_share: true };
     return dataplane;
   };
   const dataplanes = Array.from({ length: gateways }, (_, index) =>

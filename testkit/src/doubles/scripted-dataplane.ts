@@ -15,7 +15,7 @@ import type {
 
 /** A fake data plane that answers on a control socket but does not touch the kernel. */
 export interface ScriptedDataplane {
-  /** If the report is undefined, the fake answers like a 0.3 data plane. */
+  /** If the report is undefined, the fake refuses the requests for it. */
   report: GatewayReport | undefined;
   repairs: readonly PathRepair[];
   /** If the port is undefined, the fake does not serve devices. */
@@ -24,9 +24,9 @@ export interface ScriptedDataplane {
   deviceReport?: Partial<DeviceReport>;
   /** The answer to every trace request. */
   trace?: Trace | undefined;
-  /** Answers `lookup`. If it is unset, the fake refuses the request like a 0.5 data plane. */
+  /** Answers `lookup`. If it is unset, the fake refuses the request. */
   lookup?: ((request: LookupRequest) => Lookup) | undefined;
-  /** The answers to `top` and `flows`. If they are unset, the fake refuses these requests like a 0.4 data plane. */
+  /** The answers to `top` and `flows`. If they are unset, the fake refuses these requests. */
   top?: TopReport;
   flows?: FlowSearch;
   /** The device key and the plan that the agent sent most recently. */

@@ -41,7 +41,6 @@ function gateway(peerId: PeerId, ownKey = randomBytes(32)) {
           port: 51_830,
           peers: [],
           history: { complete_since: "2026-01-01T00:00:00Z", handshakes: {} },
-          can_share: true,
         }),
       });
     const writeRecord = () => {

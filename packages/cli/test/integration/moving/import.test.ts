@@ -41,10 +41,6 @@ const names = async () => (await office.client.allDevices()).map(({ name }) => n
 
 beforeAll(async () => {
   office = await startOffice(3, 3);
-  for (const dataplane of office.dataplanes) {
-    dataplane.deviceReport = { can_share: true, can_import: true };
-    dataplane.restart(dataplane.report);
-  }
   await vi.waitFor(() => office.founder.ok("devices add probe --peer peer-0"), PATIENT);
 });
 afterAll(() => office.remove());

@@ -9,10 +9,6 @@ let office: Office;
 
 beforeAll(async () => {
   office = await startOffice(2, 2);
-  for (const dataplane of office.dataplanes) {
-    dataplane.deviceReport = { can_import: true };
-    dataplane.restart(dataplane.report);
-  }
   const file = `[Interface]\nPrivateKey = ${key(1)}\nListenPort = 51820\n[Peer]\nPublicKey = ${key(2)}\nAllowedIPs = 10.8.0.2/32\n`;
   writeFileSync(office.at("wg0.conf"), file);
   writeFileSync(office.at("list.csv"), `name,public-key\nanna,${key(3)}\n`);

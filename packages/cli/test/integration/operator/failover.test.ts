@@ -38,8 +38,7 @@ async function connectTo(index: number): Promise<void> {
   const { public_key, address } = laptop;
   await until("the gateway carries the laptop", () => {
     const status = { public_key, handshake_at: new Date().toISOString(), bytes_in: Date.now(), bytes_out: 0 };
-    for (const [at, one] of office.dataplanes.entries())
-      one.deviceReport = { can_share: true, peers: at === index ? [status] : [] };
+    for (const [at, one] of office.dataplanes.entries()) one.deviceReport = { peers: at === index ? [status] : [] };
     return admitted(index)?.[0]?.cidrs.includes(`${address}/32`);
   });
 }
@@ -158,10 +157,10 @@ test("a withdrawal returns the gateway to its own key and says what it knows; a 
   expect((await founder.run(`compose validate ${file}`)).stderr).toContain("which is in the failover two");
 });
 
-test("a gateway whose data plane is too old gets no key and no new field in its plan", async () => {
-  dataplane(2).deviceReport = {};
+test("a gateway that cannot serve devices gets neither their key nor their addresses", async () => {
+  dataplane(2).deviceReport = { missing: "install wireguard-tools" };
   dataplane(2).restart(dataplane(2).report);
-  await until("the old data plane is announced", async () => {
+  await until("the gateway announces that it cannot serve devices", async () => {
     const refusal = await office.client.putFailover("probe", { peer_ids: [idOf(2)] }).catch((error: Error) => error);
     if (!(refusal instanceof Error)) await office.client.deleteFailover("probe");
     return refusal instanceof Error;
@@ -172,7 +171,7 @@ test("a gateway whose data plane is too old gets no key and no new field in its 
   expect((await founder.run("status")).stdout).toContain("it cannot fail over, because peer-2 cannot share a key");
   expect(dataplane(2).deviceKey).toBe(ownKeys[2]);
   expect(admitted(2)).toBeUndefined();
-  dataplane(2).deviceReport = { can_share: true };
+  dataplane(2).deviceReport = {};
   dataplane(2).restart(dataplane(2).report);
   await expect.poll(() => dataplane(2).deviceKey, PATIENT).toBe(ownKeys[0]);
   await founder.ok("devices failover --remove peer-2");

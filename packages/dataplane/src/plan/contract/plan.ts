@@ -267,13 +267,6 @@ export const deviceReportSchema = z.object({
   /** Whether a socket other than the devices' interface has the UDP port `check_port`. */
   is_port_taken: z.boolean().optional(),
   history: handshakeHistorySchema,
-  // The fields of DEVICE_REPORT_FLAGS.
-  has_device_path: z.boolean().optional(),
-  can_share: z.boolean().optional(),
-  knows_metered: z.boolean().optional(),
-  expires_matches: z.boolean().optional(),
-  has_resolver: z.boolean().optional(),
-  can_import: z.boolean().optional(),
 });
 export type DeviceReport = z.infer<typeof deviceReportSchema>;
 
