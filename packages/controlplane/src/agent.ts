@@ -30,7 +30,7 @@ export { endpointOf, hostOf, isPrivateHost } from "./device-files/fresh-file.ts"
 export { approvalsIn, changeOf, gapsRevealedBy, type HistoryScene, historyKeyOf } from "./history/entries.ts";
 export { ENROLMENT_TYPES, hasPeople } from "./history/people.ts";
 export { SCOPE_BY_TYPE, serviceSubjectsOf, subjectsOf } from "./history/subjects.ts";
-export { legNameInto, networkEntries, serviceIdsInto } from "./host-plan/plan-from-access.ts";
+export { legNameInto, networkEntries, serviceIdsInto } from "./host-plan/network-legs.ts";
 export { gatewaysIn, isApproved, planFromRegistry } from "./host-plan/plan-from-registry.ts";
 export { addressSeenFrom, hasNames, nameRecordsOf, needsResolvers } from "./host-plan/plan-resolver.ts";
 export { clientNames } from "./records/client-names.ts";

@@ -74,8 +74,6 @@ export * from "./access/match.ts";
 export {
   atItsSite,
   matchesAt,
-  type Pair,
-  pairsOf,
   type SelectedMatch,
 } from "./access/matches-at-gateway.ts";
 export {

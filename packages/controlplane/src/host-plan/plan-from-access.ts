@@ -1,7 +1,4 @@
-/**
- * Derives a host's services from networks and rules. Each pair of an entry and a network's gateway gets one service.
- * Both ends compute the same service, so it needs no record.
- */
+/** Derives the part of a host's plan that follows from networks and rules. */
 
 import type { PeerId } from "@arctic/core";
 import {
@@ -14,11 +11,8 @@ import {
   hostRoutesInto,
   isOwnAddress,
   matchesAt,
-  type Network,
   overlaps,
-  type Pair,
   type Policy,
-  pairsOf,
   type Rule,
   type SelectedMatch,
   type Site,
@@ -27,10 +21,10 @@ import {
 } from "@arctic/core/access";
 import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
 import { partsOf } from "@arctic/core/internal";
-import type { PlanAccess, PlanRoute, PlanService } from "@arctic/dataplane/internal/plan";
-import { sha256Of } from "../base/sha256.ts";
+import type { PlanAccess, PlanService } from "@arctic/dataplane/internal/plan";
 import { forwardingRules } from "../names/forwarding.ts";
 import { hostMatches } from "./host-matches.ts";
+import { networkLegs } from "./network-legs.ts";
 
 export interface AccessPlan {
   readonly services: readonly PlanService[];
@@ -116,11 +110,6 @@ function routesMappedAddresses(routes: readonly string[] | undefined, networks: 
   return networks.every((lan) => isRouted(lan.addresses) || !isRouted(atItsSite(lan.addresses, lan)));
 }
 
-/** Returns the services through which this host enters other sites' networks. */
-export function networkEntries(services: readonly PlanService[]): PlanService[] {
-  return services.filter(({ is_filtered, role }) => is_filtered && role === "entry");
-}
-
 interface Circumstances {
   readonly forwarding: readonly Rule[];
   /** The networks whose gateways have never joined. Their traffic keeps the host's own routes. */
@@ -144,7 +133,7 @@ function derive(
   const indexOf = new Map(selections.map((selection, at) => [selection, at]));
   const lans = own.filter(({ isInternet }) => !isInternet);
   // Do not capture this site's own addresses, even if another site uses them too.
-  const reals = lans.map((lan) => atItsSite(lan.addresses, lan));
+  const reals = lans.filter(({ as }) => as !== undefined).map((lan) => atItsSite(lan.addresses, lan));
   const isHere = ({ addresses }: Site) => reals.some((real) => contains(real, addresses));
   const taken = access.networks.filter((network) => !pending.includes(network));
   const foreign = taken.filter((network) => !network.isInternet && !isOwn(network) && !isHere(network));
@@ -152,9 +141,11 @@ function derive(
   const assigned = own
     .filter(isOwnAddress)
     .map(({ cidr, own_prefix_length = 32 }) => cidr.replace(/32$/, String(own_prefix_length)));
+  const { services, clients } = networkLegs(access, matches, self, gateways);
   return {
-    services: servicesFor(access, pairsOf(matches, own), self, gateways),
+    services,
     access: {
+      clients,
       address_sets: selections.map(({ addresses }) => addresses.map(formatCidr)),
       matches: all.map(({ from, to, ports, proxy, expires_at }, at) => ({
         ...(at >= matches.length && { opens_host: true as const }),
@@ -168,7 +159,7 @@ function derive(
         ...foreign.map(({ addresses }) => ({ dest_cidr: formatCidr(addresses) })),
         ...internetClients(
           matches.filter(({ to }) => !pending.some((one) => one === to.networks[0])),
-          own,
+          new Set(own),
         ),
       ],
       networks: lans.map((lan) => ({
@@ -182,96 +173,16 @@ function derive(
   };
 }
 
-/** Returns the possible ids of an entry's services into a network. */
-export function serviceIdsInto(network: Network, entry: PeerId): string[] {
-  const { first_name: name = network.name, peer_ids } = network;
-  return peer_ids.flatMap((exit) => [false, true].map((isMasked) => serviceIdOf({ name, entry, exit, isMasked })));
-}
-
-/** Stands for all devices of a gateway in a derived id. No network can have this name. */
-const ALL_DEVICES = ".devices";
-
-/** The fields that identify a derived service. */
-interface DerivedPath {
-  /** The destination network. */
-  readonly name: string;
-  readonly entry: PeerId;
-  readonly exit: PeerId;
-  readonly isMasked: boolean;
-}
-
-function servicesFor({ networks }: Access, pairs: readonly Pair[], self: PeerId, gateways: Gateways): PlanService[] {
-  const lansByPeer = Map.groupBy(
-    networks
-      .filter(({ isInternet }) => !isInternet)
-      .flatMap((lan) => lan.peer_ids.map((peer) => ({ peer, real: atItsSite(lan.addresses, lan) }))),
-    ({ peer }) => peer,
-  );
-  // A client whose address also exists at the exit's site would get no reply, so it is masqueraded.
-  const isTakenAt = (exit: PeerId, { addresses }: Site): boolean =>
-    lansByPeer.get(exit)?.some(({ real }) => overlaps(real, addresses)) === true;
-  const serviceById = new Map<string, PlanService>();
-  const hostRoutes: { service: PlanService; route: Omit<PlanRoute, "route_id"> }[] = [];
-  for (const [from, to] of pairs)
-    for (const entry of from.peer_ids.filter((peer) => !to.peer_ids.includes(peer)))
-      for (const [rank, exit] of to.peer_ids.entries()) {
-        if (entry !== self && exit !== self) continue;
-        const leg = { name: to.name, entry, exit, isMasked: to.masquerade || to.isInternet || isTakenAt(exit, from) };
-        const isShared = to.device !== undefined;
-        const id = serviceIdOf({ ...leg, name: isShared ? ALL_DEVICES : (to.first_name ?? to.name) });
-        const service = serviceById.get(id) ?? { ...serviceOf(id, leg, self), ...(isShared && { name: "devices" }) };
-        const route = {
-          priority: to.peer_ids.length - rank,
-          source_cidr: formatCidr(from.addresses),
-          dest_cidr: formatCidr(to.addresses),
-        };
-        service.routes.push({ route_id: service.routes.length + 1, ...route });
-        serviceById.set(id, service);
-        for (const dest_cidr of hostRoutesInto(to, exit, gateways))
-          hostRoutes.push({ service, route: { ...route, dest_cidr } });
-      }
-  // Add host routes, so that each gateway decides about its own addresses. They come last: both ends must number
-  // the other routes alike, even while they know different addresses.
-  for (const { service, route } of hostRoutes) service.routes.push({ route_id: service.routes.length + 1, ...route });
-  return [...serviceById.values()];
-}
-
-/** The name of the services into a network. */
-export const legNameInto = (network: string): string => `network ${network}`;
-
-function serviceOf(id: string, { name, entry, exit, isMasked }: DerivedPath, self: PeerId): PlanService {
-  return {
-    service_id: id,
-    name: legNameInto(name),
-    role: entry === self ? "entry" : "exit",
-    peer_id: entry === self ? exit : entry,
-    fully_transparent: !isMasked,
-    bandwidth_limit_mbps: 0,
-    routes: [],
-    is_filtered: true,
-  };
-}
-
-const BASE32 = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
-
-/**
- * Derives a service id. It begins with 7, which the timestamp in a created service's id will not reach for millennia.
- */
-function serviceIdOf({ name, entry, exit, isMasked }: DerivedPath): string {
-  const hash = sha256Of(`arctic/network-service/v1 ${entry} ${exit} ${name} ${isMasked}`);
-  return `svc_7${hash.subarray(0, 25).reduce((text, byte) => text + BASE32[byte % 32], "")}`;
-}
-
 /**
  * Returns this host's clients that a rule sends to the internet through another site. All other clients use the host's
  * default route.
  */
-function internetClients(matches: readonly SelectedMatch[], own: readonly Site[]): PlanAccess["captured"] {
+function internetClients(matches: readonly SelectedMatch[], own: ReadonlySet<Site>): PlanAccess["captured"] {
   const captured = matches.flatMap(({ from, to }) => {
     const [internet] = to.networks;
-    if (internet?.isInternet !== true || own.includes(internet)) return [];
+    if (internet?.isInternet !== true || own.has(internet)) return [];
     const part = parseCidr(to.selector) ?? internet.addresses;
-    const clients = partsOf(from).filter(({ network, cidr }) => own.includes(network) && cidr.family === part.family);
+    const clients = partsOf(from).filter(({ network, cidr }) => own.has(network) && cidr.family === part.family);
     return clients.map(({ network, cidr }) => ({
       source_cidr: formatCidr(atItsSite(cidr, network)),
       dest_cidr: formatCidr(part),

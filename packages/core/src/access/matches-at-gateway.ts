@@ -38,42 +38,6 @@ export function matchesAt(rules: readonly ResolvedRule[], own: ReadonlySet<Site>
   );
 }
 
-/** The clients' network and the servers' network. */
-export type Pair = readonly [from: Site, to: Site];
-
-/**
- * Returns the pairs of networks that the matches connect through two gateways. One network of each pair belongs to this
- * host. The other belongs to it only if one of the two has a further gateway.
- */
-export function pairsOf(matches: readonly SelectedMatch[], own: readonly Site[]): Pair[] {
-  const matchesByNetwork = (side: "from" | "to") =>
-    groupBy(
-      matches.flatMap((match) => match[side].networks.map((network) => ({ network, match }))),
-      ({ network }) => network,
-    );
-  const bySide = { from: matchesByNetwork("from"), to: matchesByNetwork("to") };
-  // A selection may have thousands of devices, so sort out those behind the same gateways once.
-  const remoteBySelection = new Map<Selection, Map<string, Site[]>>();
-  const remoteIn = (selection: Selection, { peer_ids }: Site): Site[] => {
-    const byGateways = remoteBySelection.get(selection) ?? new Map<string, Site[]>();
-    const key = peer_ids.join();
-    const remote = byGateways.get(key) ?? selection.networks.filter((other) => other.peer_ids.join() !== key);
-    remoteBySelection.set(selection, byGateways.set(key, remote));
-    return remote;
-  };
-  return own.flatMap((network) => {
-    const facing = (near: "from" | "to", far: "from" | "to"): Site[] => {
-      const selections = new Set(bySide[near].get(network)?.map(({ match }) => match[far]));
-      const found = new Set([...selections].flatMap((selection) => remoteIn(selection, network)));
-      return [...found].filter(({ addresses }) => addresses.family === network.addresses.family);
-    };
-    return [
-      ...facing("from", "to").map((to): Pair => [network, to]),
-      ...facing("to", "from").map((from): Pair => [from, network]),
-    ];
-  });
-}
-
 /** Translates a part of a network from its mapped addresses to the addresses at its own site. */
 export function atItsSite(part: Cidr, { cidr, addresses }: Site): Cidr {
   return { ...part, network: part.network - addresses.network + (parseCidr(cidr) ?? addresses).network };

@@ -1,4 +1,5 @@
-export const MAX_LINE_BYTES = 4 * 1024 * 1024;
+/** Holds the largest plan that the agent's limits admit. */
+export const MAX_LINE_BYTES = 128 * 1024 * 1024;
 
 /** Splits a stream into lines. Throws if a line exceeds the limit. The caller then closes the connection. */
 export function createLineReader(onLine: (line: string) => void): (chunk: Buffer) => void {

@@ -3,7 +3,6 @@ import { fault } from "@arctic/core/faults";
 import { contains } from "@arctic/core/match";
 import { type Cidr, everything, formatCidr, moved, networkOf, single } from "../../base/addresses/cidr.ts";
 import { type ScopedFault, stopping } from "../../plan/contract/inspection.ts";
-import { rankRoutes } from "../../plan/contract/match.ts";
 import type { PlanService } from "../../plan/contract/plan.ts";
 import { RESOLVER_PORT } from "../../plan/contract/resolver.ts";
 import type { RouteTable } from "../../plan/contract/route-table.ts";
@@ -16,6 +15,7 @@ import type { ResolverAddresses } from "../../plan/gateway/routing/resolver-addr
 import { chainFacts, dropFacts, forwardOpenings } from "./firewall-advice.ts";
 import { type Probe, passageOf } from "./firewall-walk.ts";
 import type { ForeignChain } from "./foreign-chain.ts";
+import { routeSamples } from "./route-samples.ts";
 
 /** Finds conflicts with other programs' rules and settings. */
 
@@ -24,8 +24,8 @@ export interface ConflictInput extends Pick<HostInfo, "links" | "routes"> {
   /** The services that do not refuse their traffic. */
   readonly services: readonly PlanService[];
   readonly interfaces: readonly ServiceInterface[];
-  /** The firewall sees the real addresses of these networks. */
-  readonly mapped?: RouteTable["mapped"];
+  /** The networks and rules. The firewall sees the real addresses of mapped networks. */
+  readonly table?: RouteTable;
   /** Whether the services' traffic crosses the veth. */
   readonly hasVeth: boolean;
   readonly pegasusPort: number;
@@ -101,12 +101,11 @@ function waysOf(service: PlanService, input: ConflictInput): Probe[][] {
       ...(isEntry ? { inLink: link, outLink: VETH.host.name } : { inLink: VETH.host.name, outLink: link }),
     }));
   const here = (cidr: Cidr): Cidr => {
-    const mapping = input.mapped?.find(({ seen }) => contains(seen, cidr));
+    const mapping = input.table?.mapped.find(({ seen }) => contains(seen, cidr));
     return mapping === undefined ? cidr : moved(cidr, mapping.seen, mapping.real);
   };
-  const byRoutes = rankRoutes([{ serviceId: service.service_id, routes: service.routes }]).map(
-    ({ family, source = everything(family), destination = everything(family) }) =>
-      way(here(source), here(destination), linksTo(here(isEntry ? source : destination), input, isEntry)),
+  const byRoutes = routeSamples(service, input.table).map(({ source, destination }) =>
+    way(here(source), here(destination), linksTo(here(isEntry ? source : destination), input, isEntry)),
   );
   const own = input.interfaces.find(({ numbered }) => numbered.service.service_id === service.service_id);
   const byInterface = (own?.cidrs ?? []).flatMap((cidr) => {

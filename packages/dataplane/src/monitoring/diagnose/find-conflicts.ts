@@ -106,7 +106,7 @@ export async function findConflicts(
     devicePort,
     resolver: desired.resolver,
     interfaces: desired.interfaces,
-    mapped: new RouteTable({ services: [], access: plan.access }).mapped,
+    table: new RouteTable({ services: [], access: plan.access }),
     chains: await readForeignChains(runner),
     hasVeth: host.hasInnerNamespace,
     pegasusPort: host.pegasusPort,

@@ -5,7 +5,6 @@ import type { OpenRequest, ResetCode } from "../../pegasus/frames/frame.ts";
 import {
   type Carried,
   decide,
-  isDevice,
   isMappedForDevice,
   isMasqueradedForDevices,
   routeText,
@@ -121,7 +120,7 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
 /** Whether the address is in a LAN that has no other gateway, to which its machines might send instead. */
 function isOnlyGatewayOf(address: IpAddress, table: RouteTable): boolean {
   const lans = table.networks.filter(({ real }) => real.prefix > 0 && isInCidr(real, address));
-  return lans.length > 0 && lans.every(({ twins }) => twins === undefined) && !isDevice(table, address);
+  return lans.length > 0 && lans.every(({ twins }) => twins === undefined) && !table.isDevice(address);
 }
 
 /** Puts the fault of the client's route in place of an entry hop that has found nothing. */
@@ -162,7 +161,7 @@ async function hopsWithinSite(connection: TracedConnection, table: RouteTable, c
     : [await siteHop(real, context)];
   const failure = hops.findIndex(({ status }) => status === "failing");
   if (failure >= 0) return hops.slice(0, failure + 1);
-  const isMasqueraded = isDevice(table, source) && isMasqueradedForDevices(table, server);
+  const isMasqueraded = table.isDevice(source) && isMasqueradedForDevices(table, server);
   const client = isMasqueraded ? undefined : source;
   return [...hops, await destinationHop({ client, server, protocol, port }, context)];
 }

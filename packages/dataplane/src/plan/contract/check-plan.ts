@@ -34,7 +34,8 @@ function planProblem(plan: NetworkPlan): string | undefined {
     if (service.peer_id === plan.peer_id) return `${path}.peer_id: the other end is this host itself`;
     serviceIds.add(service.service_id);
     for (const [index, route] of service.routes.entries()) {
-      const problem = findRouteProblem(route.source_cidr, route.dest_cidr);
+      const isToDevices = service.is_filtered && service.role === "exit" && route.dest_cidr === undefined;
+      const problem = findRouteProblem(route.source_cidr, isToDevices ? "0.0.0.0/0" : route.dest_cidr);
       if (problem !== undefined) return `${path}.routes[${index}]${problem}`;
     }
   }

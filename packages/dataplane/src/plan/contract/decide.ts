@@ -78,10 +78,11 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   if (isForResolver(table, flow)) return ANSWERED_BY_RESOLVER;
   const seen = { ...flow, source: atOtherSites(table, source) };
   // As in a routing table, a connected network wins unless the route is more specific.
+  const ownDevice = () => table.devices.find((one) => isInCidr(one, destination));
   const own =
-    host.connected.longestAround(single(destination)) ?? table.devices.find((one) => isInCidr(one, destination));
+    host.connected.longestAround(single(destination)) ?? (table.isDevice(destination) ? ownDevice() : undefined);
   // A device's traffic within this site also matches a route to the internet, but must stay here.
-  const mayLeave = !(hasDevice(table, flow) && isOwn(table, atThisSite(table, destination)));
+  const mayLeave = !(hasDevice(table, flow) && table.isOwn(atThisSite(table, destination)));
   const mayUseService = !isMappedForDevice(table, flow);
   const isUsable = ({ ports, destinationLength = 0 }: RouteKind): boolean =>
     (ports === "all" ? mayUseService : mayLeave) && (own?.prefix ?? -1) < destinationLength;
@@ -97,7 +98,7 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
 /** Whether a client of this site asks the resolver at its fixed address. */
 function isForResolver(table: RouteTable, { source, destination, protocol, port }: Flow): boolean {
   const isDns = port === DNS_PORT && (protocol === PROTOCOLS.udp || protocol === PROTOCOLS.tcp);
-  return isDns && table.hasResolver === true && text(destination) === RESOLVER_ADDRESS && isOwn(table, source);
+  return isDns && table.hasResolver === true && text(destination) === RESOLVER_ADDRESS && table.isOwn(source);
 }
 
 /** The verdict for a flow between a device and its own site. `undefined` for any other flow. */
@@ -107,34 +108,27 @@ function withinSite(table: RouteTable, flow: Flow, host: HostFacts): Verdict | u
   const seen = { ...flow, source: atOtherSites(table, source), destination: atOtherSites(table, destination) };
   // Rules match the mapped addresses. The host's own networks match the real ones.
   const real = { ...flow, destination: atThisSite(table, destination) };
-  const isHere = isOwn(table, real.destination) || host.isHostAddress(destination);
-  if (!isHere && isCaptured(table, flow)) return undefined;
-  if (!isOwn(table, source) || table.rulesFor(seen).length === 0) return refused(denialOf(seen));
+  const isHere = table.isOwn(real.destination) || host.isHostAddress(destination);
+  if (!isHere && table.isCaptured(flow)) return undefined;
+  if (!table.isOwn(source) || table.rulesFor(seen).length === 0) return refused(denialOf(seen));
   const policy = policyWithinSite(table, host.policy);
   const { sources } = policy;
   const hasInternet = table.access?.devices?.has_internet === true;
   const refusal =
     (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source)) ? notAmongSources(source) : undefined) ??
-    checkDestination(table, real, real, hasInternet && !isOwn(table, real.destination), { ...host, policy }) ??
+    checkDestination(table, real, real, hasInternet && !table.isOwn(real.destination), { ...host, policy }) ??
     checkNetwork(table, real.destination, host) ??
     faultAt(source, host) ??
     (isHere || hasInternet ? undefined : fault("not_a_gateway", { destination: text(destination) }));
   return refusal === undefined ? ALLOWED_WITHIN_SITE : refused(refusal);
 }
 
-export const isDevice = ({ devices }: RouteTable, address: IpAddress): boolean =>
-  devices.some((one) => isInCidr(one, address));
-
 /** Whether a device connects to a mapped address of its own site. The inner namespace then translates the flow. */
 export const isMappedForDevice = (table: RouteTable, { source, destination }: Traffic): boolean =>
-  table.mappedForDevices.some(({ seen }) => isInCidr(seen, destination)) && isDevice(table, source);
+  table.mappedForDevices.some(({ seen }) => isInCidr(seen, destination)) && table.isDevice(source);
 
 const hasDevice = (table: RouteTable, { source, destination }: Flow): boolean =>
-  isDevice(table, source) || isDevice(table, destination);
-
-/** Whether a real address belongs to one of this host's networks or devices. */
-const isOwn = ({ networks }: RouteTable, address: IpAddress): boolean =>
-  networks.some(({ real }) => isInCidr(real, address));
+  table.isDevice(source) || table.isDevice(destination);
 
 /**
  * Whether a device's traffic to this server is masqueraded behind the host's address. The server is within the device's
@@ -142,11 +136,8 @@ const isOwn = ({ networks }: RouteTable, address: IpAddress): boolean =>
  */
 export function isMasqueradedForDevices(table: RouteTable, server: IpAddress): boolean {
   const isNamed = table.access?.devices?.masqueraded.some((cidr) => isIn(cidr, server)) === true;
-  return isNamed || !isOwn(table, server);
+  return isNamed || !table.isOwn(server);
 }
-
-const isCaptured = ({ access }: RouteTable, { source, destination }: Flow): boolean =>
-  access?.captured.some((one) => isIn(one.dest_cidr, destination) && isIn(one.source_cidr, source)) === true;
 
 function denialOf(flow: Flow): Refusal {
   return fault("no_rule", { cause: "at_entry", ...suggestedRule(flow) });
@@ -168,11 +159,11 @@ function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host:
   if (kind !== undefined) return ignored(fault("address_forbidden", { cause: "at_entry", destination, kind }));
   if (own !== undefined) return ignored(fault("destination_connected", { destination, cidr: formatCidr(own) }));
   const { unmapped = [] } = table.access ?? {};
-  if (isCaptured(table, flow))
+  if (table.isCaptured(flow))
     return refused(faultAt(flow.source, host) ?? denialOf({ ...flow, source: atOtherSites(table, flow.source) }));
-  if (isOwn(table, flow.source) && unmapped.some((cidr) => isIn(cidr, flow.destination)))
+  if (table.isOwn(flow.source) && unmapped.some((cidr) => isIn(cidr, flow.destination)))
     return refused(fault("destination_unmapped", { destination }));
-  const near = table.routes("entry").find(({ route }) => isIn(route.dest_cidr, flow.destination));
+  const near = table.routes("entry").find(({ destination }) => !destination || isInCidr(destination, flow.destination));
   if (near === undefined) return ignored(fault("destination_unknown", { destination }));
   const source = text(atOtherSites(table, flow.source));
   const service = near.service.name ?? near.service.serviceId;
@@ -220,7 +211,7 @@ function checkSource(table: RouteTable, flow: Flow, leg: Leg, host: HostFacts): 
   if (kind !== undefined) return fault("address_forbidden", { cause: "source", source: text(source), kind });
   if (host.isHostAddress(source)) return fault("source_is_host", { source: text(source) });
   if (sources.length > 0 && !sources.some((cidr) => isIn(cidr, source))) return notAmongSources(source);
-  const isOfSite = isOwn(table, source);
+  const isOfSite = table.isOwn(source);
   if (sources.length === 0 && leg.fullyTransparent && (isOfSite || host.isNeighbour(source)))
     return fault("source_is_local", { cause: "transparent", source: text(source) });
   if (isOfSite && table.isBetweenNetworks("entry", flow))
@@ -268,7 +259,7 @@ const PROTOCOL_BY_NAME: Readonly<Record<string, number>> = { ...PROTOCOLS, "ipv6
 
 /** Checks that the server is in a working network of this host or on the internet. Rules lead nowhere else. */
 function checkNetwork(table: RouteTable, server: IpAddress, host: HostFacts): Refusal | undefined {
-  if (isOwn(table, server)) return faultAt(server, host);
+  if (table.isOwn(server)) return faultAt(server, host);
   const lan = host.lans.longestAround(single(server));
   return lan && fault("destination_in_lan", { destination: text(server), cidr: formatCidr(lan) });
 }

@@ -77,7 +77,8 @@ export type Matcher<S extends RoutedService> = (
  * weight, shorter round-trip time, older service, and lower route id.
  *
  * A route with the rules' ports ranks by its destination alone, after the routes with all ports to that destination.
- * Routes that have no network, mix two families or are not in canonical form never match and are left out.
+ * If it has no destination, it leads to devices, and ranks like a route to one IPv4 address.
+ * Other routes that have no network, mix two families or are not in canonical form never match and are left out.
  */
 export function rankRoutes<S extends RoutedService>(services: readonly S[]): RankedRoute<S>[] {
   const ranked = services.flatMap((service) =>
@@ -92,15 +93,21 @@ export function rankRoutes<S extends RoutedService>(services: readonly S[]): Ran
 /**
  * Builds one hash table per combination of family, class and prefix lengths. The matcher searches the most specific
  * table first.
+ * @param narrow returns those of the routes with the rules' ports that match a packet in the addresses that they omit
  */
-export function matcherOf<S extends RoutedService>(ranked: readonly RankedRoute<S>[]): Matcher<S> {
+export function matcherOf<S extends RoutedService>(
+  ranked: readonly RankedRoute<S>[],
+  narrow: (routes: readonly RouteMatch<S>[], packet: Packet) => readonly RouteMatch<S>[] = (routes) => routes,
+): Matcher<S> {
   const tables = tablesFrom(ranked);
   return (packet, isUsable) => {
     if (packet.source.family !== packet.destination.family) return [];
     for (const table of tables) {
       if (table.family !== packet.source.family || isUsable?.(table) === false) continue;
       const found = table.alternativesByKey.get(keyOf(packet, table.destinationLength, table.sourceLength));
-      if (found !== undefined) return orderFor(packet.source, found);
+      if (found === undefined) continue;
+      const routes = table.ports === "all" ? orderFor(packet.source, found) : narrow(found.all, packet);
+      if (routes.length > 0) return routes;
     }
     return [];
   };
@@ -151,20 +158,23 @@ function orderFor<S extends RoutedService>(
   return own === undefined || own === all[0] ? all : [own, ...all.filter((one) => one !== own)];
 }
 
+const ONE_DEVICE: Cidr = { family: 4, network: 0n, prefix: 32 };
+
 function networksOf(route: PlanRoute, ports: RoutePorts): RouteNetworks | undefined {
   const source = route.source_cidr === undefined ? undefined : parseCidr(route.source_cidr);
   const destination = route.dest_cidr === undefined ? undefined : parseCidr(route.dest_cidr);
   if (source === undefined && route.source_cidr !== undefined) return undefined;
   if (destination === undefined && route.dest_cidr !== undefined) return undefined;
   if (source !== undefined && destination !== undefined && source.family !== destination.family) return undefined;
-  const family = (source ?? destination)?.family;
+  const rankedDestination = destination ?? (ports === "all" ? undefined : ONE_DEVICE);
+  const family = (source ?? rankedDestination)?.family;
   if (family === undefined) return undefined;
   const routeClass = ports === "all" ? classOf(source, destination) : "destination";
   return {
     family,
     class: routeClass,
     ports,
-    place: placeOf(routeClass, source, destination, ports),
+    place: placeOf(routeClass, source, rankedDestination, ports),
     key: keyText(destination?.network, source?.network),
     source,
     destination,
@@ -221,22 +231,21 @@ interface Alternatives<S extends RoutedService> {
 }
 
 function tablesFrom<S extends RoutedService>(ranked: readonly RankedRoute<S>[]): Table<S>[] {
-  const tablesByPlace = { 4: new Map<number, Table<S>>(), 6: new Map<number, Table<S>>() };
-  const tables: Table<S>[] = [];
+  const tableByShape = new Map<string, Table<S>>();
   for (const alternatives of alternativesIn(ranked)) {
     const [{ family, place, key, source, destination, ports }] = alternatives;
-    let table = tablesByPlace[family].get(place);
+    const shape = `${family} ${place} ${destination?.prefix}`;
+    let table = tableByShape.get(shape);
     if (table === undefined) {
       const destinationLength = destination?.prefix;
       const sourceLength = source?.prefix;
       table = { family, destinationLength, sourceLength, ports, alternativesByKey: new Map() };
-      tablesByPlace[family].set(place, table);
-      tables.push(table);
+      tableByShape.set(shape, table);
     }
     const all = alternatives.map(({ service, route }) => ({ service, route }));
     table.alternativesByKey.set(key, { all, slots: sharedSlots(all) });
   }
-  return tables;
+  return [...tableByShape.values()];
 }
 
 function keyOf(packet: Packet, destinationLength: number | undefined, sourceLength: number | undefined): string {

@@ -72,7 +72,8 @@ const planService = z.strictObject({
   routes: z.array(route),
   /**
    * If present, the routes match only connections that the plan's `access` allows, and only if no other service has an
-   * equally specific route.
+   * equally specific route. A route without a source then matches the entry's `clients` in `access`, and an exit's
+   * route without a destination matches this host's devices.
    */
   is_filtered: z.literal(true).optional(),
   /** Present if the service must refuse its traffic: the human-readable reason. */
@@ -133,6 +134,8 @@ const planAccess = z.strictObject({
       expires_at: z.iso.datetime().optional(),
     }),
   ),
+  /** The networks from which the filtered services start, in mapped addresses: those of this host, and of each entry. */
+  clients: z.strictObject({ own: z.array(cidr), by_peer: z.record(peerId, z.array(cidr)) }).optional(),
   /** Traffic that the host hands to the data plane, which refuses it unless a service matches. */
   captured: z.array(z.strictObject({ source_cidr: cidr.optional(), dest_cidr: cidr })),
   /**

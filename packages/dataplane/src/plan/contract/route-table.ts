@@ -1,13 +1,16 @@
 import { contains, isMatch, type Match, overlaps, type Traffic } from "@arctic/core/match";
 import {
   type Cidr,
+  everything,
   formatCidr,
   type IpAddress,
   isInCidr,
   moved,
   Prefixes,
   parseCidr,
+  single,
 } from "../../base/addresses/cidr.ts";
+import { Clients } from "./clients.ts";
 import type { ExitReports } from "./exit-report.ts";
 import { joinsNetworks, type Leg, legsOf, rulesOf } from "./legs.ts";
 import {
@@ -84,6 +87,7 @@ export class RouteTable {
    * addresses.
    */
   readonly devicesSeeingMapped: readonly Cidr[];
+  readonly clients: Clients;
   readonly rules: readonly AllowedMatch[];
   /** The connections to this host's own addresses that rules allow, unless the host's owner forbids them. */
   readonly hostRules?: readonly Match[];
@@ -94,6 +98,9 @@ export class RouteTable {
   readonly mappingLegs = new Set<Leg>();
   readonly #routesByKey = new Map<string, RankedRoute<Leg>[]>();
   readonly #matcherByKey = new Map<string, Matcher<Leg>>();
+  #devicePrefixes: Prefixes | undefined;
+  #ownPrefixes: Prefixes | undefined;
+  #capturesAt: ReturnType<typeof captureIndex> | undefined;
   #legsByKey: Map<string, { leg: Leg }[]> | undefined;
   #rulesFor: ((traffic: Traffic) => AllowedMatch[]) | undefined;
 
@@ -107,6 +114,7 @@ export class RouteTable {
       return real === undefined ? [] : { real, seen: parseCidr(as) ?? real, twins };
     });
     this.mapped = this.networks.filter(({ real, seen }) => real !== seen);
+    this.clients = new Clients(access?.clients, this.mapped, cannotMap);
     const peers = access?.devices?.peers ?? [];
     this.devices = addressesOf(peers);
     this.devicesSeeingMapped = addressesOf(peers.filter((peer) => peer.sees_mapped));
@@ -133,9 +141,27 @@ export class RouteTable {
   }
 
   matcher(key: string): Matcher<Leg> {
-    const matcher = this.#matcherByKey.get(key) ?? matcherOf(this.routes(key));
+    const matcher = this.#matcherByKey.get(key) ?? matcherOf(this.routes(key), (...found) => this.#narrow(...found));
     this.#matcherByKey.set(key, matcher);
     return matcher;
+  }
+
+  /** Whether an address belongs to one of this host's devices, or to a LAN behind it. */
+  isDevice(address: IpAddress): boolean {
+    this.#devicePrefixes ??= new Prefixes(this.devices);
+    return this.#devicePrefixes.longestAround(single(address)) !== undefined;
+  }
+
+  /** Whether a real address belongs to one of this host's networks or devices. */
+  isOwn(address: IpAddress): boolean {
+    this.#ownPrefixes ??= new Prefixes(this.networks.map(({ real }) => real));
+    return this.#ownPrefixes.longestAround(single(address)) !== undefined;
+  }
+
+  /** Whether the host hands a packet to the data plane for the sake of the rules. */
+  isCaptured(packet: Packet): boolean {
+    this.#capturesAt ??= captureIndex(this.access?.captured ?? []);
+    return this.#capturesAt(packet);
   }
 
   /** The exit legs of services. The host has no routes to their clients. */
@@ -173,6 +199,15 @@ export class RouteTable {
     return this.#rulesFor(traffic);
   }
 
+  #narrow(routes: readonly RouteMatch<Leg>[], { source, destination }: Packet): RouteMatch<Leg>[] {
+    const isClientOf = this.clients.testFor(source);
+    return routes.filter(
+      ({ service, route }) =>
+        (route.source_cidr !== undefined || isClientOf(service)) &&
+        (route.dest_cidr !== undefined || this.isDevice(destination)),
+    );
+  }
+
   #withMapping(leg: Leg, cannotMap: boolean): Leg {
     const side = leg.role === "entry" ? "source_cidr" : "dest_cidr";
     const around = (route: PlanRoute, of: "real" | "seen"): OwnNetwork | undefined => {
@@ -189,9 +224,9 @@ export class RouteTable {
     const result = { ...leg, routes };
     // A service that names real addresses, or that leads outside the networks, keeps the real addresses.
     const isMapping = (route: PlanRoute) => around(route, "real") === undefined && this.#leadsIntoNetwork(route);
-    const isIntoMapped = leg.role === "exit" && routes.some((route) => around(route, "seen") !== undefined);
-    const isFromMapped = leg.role === "entry" && routes.length > 0 && leg.routes.every(isMapping);
-    if (joinsNetworks(leg) || isIntoMapped || isFromMapped) this.mappingLegs.add(result);
+    const isIntoMapped = () => leg.role === "exit" && routes.some((route) => around(route, "seen") !== undefined);
+    const isFromMapped = () => leg.role === "entry" && routes.length > 0 && leg.routes.every(isMapping);
+    if (joinsNetworks(leg) || isIntoMapped() || isFromMapped()) this.mappingLegs.add(result);
     return result;
   }
 
@@ -238,6 +273,22 @@ function ruleIndex(rules: readonly AllowedMatch[]): (traffic: Traffic) => Allowe
       ),
     );
   };
+}
+
+function captureIndex(captured: PlanAccess["captured"]): (packet: Packet) => boolean {
+  const parsed = (texts: readonly string[]) => new Prefixes(texts.flatMap((text) => parseCidr(text) ?? []));
+  const byDestination = Map.groupBy(captured, ({ dest_cidr }) => dest_cidr);
+  const destinations = parsed([...byDestination.keys()]);
+  const sourcesByDestination = new Map(
+    [...byDestination].map(([text, own]) => [
+      formatCidr(parseCidr(text) ?? everything(4)),
+      parsed(own.flatMap(({ source_cidr }) => source_cidr ?? ["0.0.0.0/0", "::/0"])),
+    ]),
+  );
+  return ({ source, destination }) =>
+    destinations
+      .around(destination)
+      .some((one) => sourcesByDestination.get(formatCidr(one))?.longestAround(single(source)) !== undefined);
 }
 
 const keyOf = ({ family, network, prefix }: Cidr): string => `${family} ${network} ${prefix}`;

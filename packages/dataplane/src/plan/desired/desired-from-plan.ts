@@ -208,7 +208,7 @@ function rulesetFrom(
       ...table.networks.map(({ real }) => real),
     ],
     exitPolicy: withHostRules(table, inBothForms(table, config.exitPolicy), site),
-    access: plan.access !== undefined || table.legs.some(joinsNetworks) ? accessOf(table, site) : undefined,
+    access: plan.access !== undefined || table.legs.some(joinsNetworks) ? accessOf(table, site, tunnelled) : undefined,
     ruleMarks: marksWhere(joinsNetworks),
     mapped: config.hasInnerNamespace ? table.mapped : [],
     mappingMarks: marksWhere((leg) => table.mappingLegs.has(leg)),
@@ -221,7 +221,11 @@ function rulesetFrom(
   };
 }
 
-function accessOf(table: RouteTable, { links, lans, port_forwards }: DesiredKernel["site"]): AccessRuleset {
+function accessOf(
+  table: RouteTable,
+  { links, lans, port_forwards }: DesiredKernel["site"],
+  tunnelled: readonly TunnelledPeer[],
+): AccessRuleset {
   const addressesIn = (texts: readonly string[] = []) => texts.flatMap((text) => parseAddress(text) ?? []);
   const { isHostAddress } = hostFactsOf({ links });
   const twins = table.networks
@@ -234,6 +238,11 @@ function accessOf(table: RouteTable, { links, lans, port_forwards }: DesiredKern
   return {
     real: realRules(table),
     mapped: table.rules,
+    ownClients: table.clients.own,
+    peerClients: tunnelled.flatMap(
+      ({ peerId, peerIndex }) => table.clients.byPeer.get(peerId)?.map((cidr) => ({ peerIndex, cidr })) ?? [],
+    ),
+    devices: table.devices,
     closed: [...twins, ...(isToInternet ? parsed(lans).flatMap((lan) => without(lan, named)) : [])],
     portForwards: isToInternet ? addressesIn(port_forwards).map(single) : [],
   };
@@ -244,11 +253,10 @@ function deviceMappingOf(
   site: DesiredKernel["site"],
   { exitPolicy }: HostConfig,
 ): DeviceMapping | undefined {
-  const { devices, mappedForDevices: networks } = table;
+  const { mappedForDevices: networks } = table;
   if (networks.length === 0) return undefined;
   const masqueraded = withMapped(table, parsed(table.access?.devices?.masqueraded ?? []));
   return {
-    devices,
     networks,
     masqueraded,
     exitPolicy: withHostRules(table, policyWithinSite(table, exitPolicy), site),

@@ -68,12 +68,17 @@ function lansOf(host: HostInfo): Cidr[] {
 function clientsOfEntries(table: RouteTable, host: HostInfo): Cidr[] {
   const entries = table.legsBy("entry");
   const sources = entries.flatMap((leg) => [
-    ...leg.routes.map(({ source_cidr = "" }) => parseCidr(source_cidr)),
+    ...leg.routes.flatMap(({ source_cidr = "" }) => parseCidr(source_cidr) ?? (joinsNetworks(leg) ? [] : [undefined])),
     ...(leg.interface === undefined ? [] : [undefined]),
   ]);
   const named = sources.flatMap((source) => (source === undefined || source.prefix === 0 ? [] : source));
-  if (named.length === sources.length) return named;
-  return [...named, ...lansOf(host), ...host.exitNetworks.flatMap((text) => parseCidr(text) ?? [])];
+  if (named.length === sources.length) return [...named, ...table.clients.own];
+  return [
+    ...named,
+    ...table.clients.own,
+    ...lansOf(host),
+    ...host.exitNetworks.flatMap((text) => parseCidr(text) ?? []),
+  ];
 }
 
 /** The host's own networks, if its devices may send to them. */
@@ -143,14 +148,14 @@ export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: H
     const found = faultOf(network);
     if (found !== undefined) ofNetworks.set(formatCidr(network.real), found);
   }
+  const named = new Prefixes(table.networks.map(({ real }) => real));
   const ofLegs = table.legs.flatMap((leg): ScopedFault<NetworkFaultCode>[] => {
     const { serviceId, role, routes: all } = leg;
     if (joinsNetworks(leg) && all.length === 0) return [stopping("exit", fault("no_namespace"), serviceId)];
     if (role === "entry") return [];
-    const named = (one: Cidr) => table.networks.find(({ real }) => overlaps(real, one) && real.prefix <= one.prefix);
     const losses = realDestinations(leg, table).map((one) => {
-      const network = joinsNetworks(leg) ? named(one) : undefined;
-      return network === undefined ? lossOf(one) : ofNetworks.get(formatCidr(network.real));
+      const network = joinsNetworks(leg) ? named.longestAround(one) : undefined;
+      return network === undefined ? lossOf(one) : ofNetworks.get(formatCidr(network));
     });
     const found = losses.includes(undefined) ? undefined : losses[0];
     return found === undefined ? [] : [stopping("exit", found, serviceId)];
@@ -166,11 +171,14 @@ export function destinationsOf({ routes }: Pick<Leg, "routes">): Cidr[] {
   );
 }
 
-const realDestinations = (leg: Leg, table: RouteTable): Cidr[] =>
-  destinationsOf(leg).map((one) => ({
+/** Leaves out a route to this host's devices, which have safeguards of their own. */
+function realDestinations(leg: Leg, table: RouteTable): Cidr[] {
+  const routes = leg.routes.filter(({ dest_cidr }) => dest_cidr !== undefined || !joinsNetworks(leg));
+  return destinationsOf({ routes }).map((one) => ({
     ...one,
     network: atThisSite(table, { family: one.family, value: one.network }).value,
   }));
+}
 
 const distinct = (networks: readonly Cidr[]): Cidr[] => [
   ...new Map(networks.map((one) => [formatCidr(one), one])).values(),

@@ -42,7 +42,7 @@ export const MOST_OFFERED = 64;
 /** Returns the networks by peer id. Peers that share no rule with this host are absent. */
 export function plainNetworksOf(table: RouteTable, history: PlainHistory | undefined): Map<string, PlainNetworks> {
   const legsByPeer = Map.groupBy(table.legs.filter(joinsNetworks), ({ peerId }) => peerId);
-  const networksByPeer = new Map([...legsByPeer].map(([peerId, legs]) => [peerId, farNetworksOf(legs)]));
+  const networksByPeer = new Map([...legsByPeer].map(([peerId, legs]) => [peerId, farNetworksOf(legs, table)]));
   const shared = overlapping([...parsed([OVERLAY_NETWORK]), ...[...networksByPeer.values()].flat()]);
   return new Map(
     [...networksByPeer].map(([peerId, networks]) => {
@@ -66,11 +66,13 @@ export const isPlain = ({ offered, sources }: PlainNetworks, { source, destinati
   parsed(sources).some((one) => isInCidr(one, source)) && parsed(offered).some((one) => isInCidr(one, destination));
 
 /** The networks at the far end of these legs, without overlaps. The internet belongs to no gateway. */
-function farNetworksOf(legs: readonly Leg[]): Cidr[] {
+function farNetworksOf(legs: readonly Leg[], { clients }: RouteTable): Cidr[] {
+  const exit = legs.find(({ role }) => role === "exit");
   const texts = legs.flatMap(({ role, routes }) =>
     routes.flatMap((route) => (role === "entry" ? route.dest_cidr : route.source_cidr) ?? []),
   );
-  return outermost(parsed([...new Set(texts)]).filter(({ prefix }) => prefix > 0));
+  const all = [...parsed([...new Set(texts)]), ...(exit === undefined ? [] : clients.of(exit))];
+  return outermost(all.filter(({ prefix }) => prefix > 0));
 }
 
 /** Returns the CIDRs of the networks that overlap another item of the list. */

@@ -56,7 +56,6 @@ export interface Ruleset {
 
 /** The data that the inner namespace needs to forward traffic from this host's devices into its own mapped networks. */
 export interface DeviceMapping {
-  readonly devices: readonly Cidr[];
   readonly networks: readonly OwnNetwork[];
   /** The mapped addresses of the servers that see the host's address instead of a device's. */
   readonly masqueraded: readonly Cidr[];
@@ -70,6 +69,10 @@ export interface AccessRuleset {
    */
   readonly real: readonly AllowedMatch[];
   readonly mapped: readonly AllowedMatch[];
+  /** What the routes between networks match in place of a source or a destination that they omit. */
+  readonly ownClients: readonly Cidr[];
+  readonly peerClients: readonly { readonly peerIndex: number; readonly cidr: Cidr }[];
+  readonly devices: readonly Cidr[];
   /** Destinations that no rule opens: other gateways, and the LANs of an exit to the internet. */
   readonly closed: readonly Cidr[];
   /** The host's addresses whose port forwards count as part of the internet. */

@@ -1,7 +1,7 @@
 import { PROTOCOLS } from "@arctic/core/match";
 import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../../base/addresses/cidr.ts";
 import type { TrackedFlow, Tuple } from "../../base/linux/netlink/conntrack.ts";
-import { type Carried, decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
+import { type Carried, decide, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/host-facts.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
 import { DNS_PORT, RESOLVER_PORT } from "../contract/resolver.ts";
@@ -146,8 +146,7 @@ function outdatedOnHost(context: FlowContext): FlowTest {
     if (original.port === DNS_PORT && reply.sourcePort === RESOLVER_PORT)
       return context.resolver?.taken.some(({ address }) => isSame(address, original.destination)) ?? true;
     if (entry.isExpected || entry.hasLabel(LABEL.ofInterface)) return false;
-    if (entry.hasLabel(LABEL.device) && !isDevice(table, original.source) && !isDevice(table, reply.source))
-      return true;
+    if (entry.hasLabel(LABEL.device) && !table.isDevice(original.source) && !table.isDevice(reply.source)) return true;
     // A server's reply created this entry, so the client's packets are in the reply direction.
     if (entry.hasLabel(LABEL.toVeth))
       return isTreatedOtherwise(legsFor(reply), !isSame(original.destination, reply.source));
@@ -168,12 +167,10 @@ function outdatedOnHost(context: FlowContext): FlowTest {
       const request = { ...routed, source: reply.destination };
       return decide(table, request, host).type !== "carried" && !isLedIntoMapped(request, context);
     }
-    if (isDevice(table, reply.source) && !isSourceCurrent(table, original.source, reply)) return true;
-    if (isDevice(table, original.source) && !isLocal(reply.source))
+    if (table.isDevice(reply.source) && !isSourceCurrent(table, original.source, reply)) return true;
+    if (table.isDevice(original.source) && !isLocal(reply.source))
       return entry.hasLabel(LABEL.masqueraded) !== isMasqueradedForDevices(table, reply.source);
-    const isBetweenSites =
-      foreign.longestAround(single(original.source)) !== undefined &&
-      table.networks.some(({ real }) => isInCidr(real, reply.source));
+    const isBetweenSites = foreign.longestAround(single(original.source)) !== undefined && table.isOwn(reply.source);
     const answer = { ...reply, destination: original.source, port: original.sourcePort };
     return isCaptured(answer) && (isBetweenSites || !entry.hasLabel(LABEL.outside));
   };
@@ -181,7 +178,7 @@ function outdatedOnHost(context: FlowContext): FlowTest {
 
 /** Whether a device sees a client of this site under the address form, real or mapped, that a new flow would get. */
 function isSourceCurrent(table: RouteTable, client: IpAddress, { source: device, destination: shown }: Tuple): boolean {
-  if (!table.networks.some(({ real }) => isInCidr(real, client))) return true;
+  if (!table.isOwn(client)) return true;
   const seesMapped = table.devicesSeeingMapped.some((one) => isInCidr(one, device));
   const networks = seesMapped ? table.mappedForDevices : [];
   // Accept any address in the host's networks, because NAT may have given the host's own programs another of its

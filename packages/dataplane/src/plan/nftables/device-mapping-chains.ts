@@ -2,7 +2,7 @@ import { MAPPED_DEVICE_MARK, markText, REFUSE_ROLE } from "../desired/mark.ts";
 import type { DeviceMapping, Ruleset } from "../desired/ruleset.ts";
 import { VETH } from "../desired/veth.ts";
 import { allowedHostMatches, outsideOf } from "./exit-chains.ts";
-import { addressIn, type Chain, intervalSet, type NftSet } from "./nft-objects.ts";
+import { addressIn, type Chain } from "./nft-objects.ts";
 
 /**
  * Forwards traffic from this host's devices into its own mapped networks. The host routes a mapped address into the
@@ -47,9 +47,6 @@ export function deviceMappingRules({ deviceMapping }: Ruleset): DeviceMappingRul
     forwarded: [`ct mark ${MARK} goto rule_answer`],
   };
 }
-
-export const deviceMappingSets = ({ deviceMapping }: Ruleset): NftSet[] =>
-  deviceMapping === undefined ? [] : [intervalSet("devices", 4, deviceMapping.devices)];
 
 export const deviceMappingChains = ({ deviceMapping }: Ruleset): Chain[] =>
   deviceMapping === undefined ? [] : chainsOf(deviceMapping);

@@ -4,6 +4,7 @@ import type { HostAccess } from "../contract/mapped-addresses.ts";
 import { LABEL, MASQUERADE_MARK, markText, peerMark, peerTag } from "../desired/mark.ts";
 import type { MatchMap, Ruleset } from "../desired/ruleset.ts";
 import { countDenial, matchConditions, TO_SERVER } from "./access-chains.ts";
+import { entryCondition, exitConditions } from "./client-sets.ts";
 import { REMEMBER_TUNNELLED } from "./excess-chains.ts";
 import {
   addressIn,
@@ -37,13 +38,16 @@ const filteredMaps = (maps: readonly MatchMap[]): MatchMap[] => maps.filter(({ p
 /** Handles packets from a tunnel. It accepts replies to captured traffic, and packets that an exit service allows. */
 export function exitChains(ruleset: Ruleset): Chain[] {
   const { exitPolicy } = ruleset;
-  const lookUp = (map: MatchMap, prefix = "exit"): string =>
-    `ct mark set ${FROM_PEER} . ${keyExpression(map)} map @${mapName(prefix, map)} ${map.ports === "all" ? "goto exit_allowed" : "jump rule_exit"}`;
-  const lookUps = exitMapsWithPrefix(ruleset.exitMaps).map(({ map, prefix }) => lookUp(map, prefix));
+  const lookUp = (map: MatchMap, prefix = "exit"): string[] =>
+    exitConditions(ruleset, map).map(
+      (condition) =>
+        `${condition}ct mark set ${exitKey(map)} map @${mapName(prefix, map)} ${map.ports === "all" ? "goto exit_allowed" : "jump rule_exit"}`,
+    );
+  const lookUps = exitMapsWithPrefix(ruleset.exitMaps).flatMap(({ map, prefix }) => lookUp(map, prefix));
   const toInternet = filteredMaps(ruleset.exitMaps).filter(({ destinationLength }) => destinationLength === 0);
   // The rules of this site's networks do not apply to packets that come from another site.
   const borrowed = filteredMaps(ruleset.entryMaps).map(
-    (map) => `${isKeyOf(mapName("entry", map), keyExpression(map))} goto exit_denied`,
+    (map) => `${entryCondition(map)}${isKeyOf(mapName("entry", map), keyExpression(map))} goto exit_denied`,
   );
   const only = (direction: "saddr" | "daddr", networks: readonly string[]): string[] =>
     outsideOf(direction, networks).map((match) => `${match} goto exit_denied`);
@@ -84,7 +88,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
       rules: [
         ...only("saddr", exitPolicy.sources),
         ...only("daddr", exitPolicy.allow),
-        ...toInternet.map((map) => lookUp(map)),
+        ...toInternet.flatMap((map) => lookUp(map)),
       ],
     },
     {
@@ -134,11 +138,14 @@ export function outsideOf(direction: "saddr" | "daddr", networks: readonly strin
 }
 
 /** Accepts a server's answer from another port. If a rule allows it anyway, it is masqueraded like any flow of that rule. */
-function answerChains({ exitMaps, access }: Ruleset): Chain[] {
+function answerChains(ruleset: Ruleset): Chain[] {
+  const { exitMaps, access } = ruleset;
   const masquerading = filteredMaps(exitMaps)
     .filter(({ family, destinationLength }) => family === 4 && destinationLength !== 0)
-    .map(
-      (map) => `meta mark set ${FROM_PEER} . ${keyExpression(map)} map @${mapName("exit", map)} meta mark @masqueraded`,
+    .flatMap((map) =>
+      exitConditions(ruleset, map).map(
+        (condition) => `${condition}meta mark set ${exitKey(map)} map @${mapName("exit", map)} meta mark @masqueraded`,
+      ),
     );
   // The request may have used another gateway, or a leg that no longer exists. The answer then needs a route of its
   // own.
@@ -172,8 +179,12 @@ export function allowedHostMatches(
 }
 
 /** Matches the packets that another gateway sends from its network to one of this host's networks. */
-export const fromNetworks = ({ exitMaps }: Ruleset): string[] =>
-  filteredMaps(exitMaps).map((map) => isKeyOf(mapName("exit", map), `${FROM_PEER} . ${keyExpression(map)}`));
+export const fromNetworks = (ruleset: Ruleset): string[] =>
+  filteredMaps(ruleset.exitMaps).flatMap((map) =>
+    exitConditions(ruleset, map).map((condition) => `${condition}${isKeyOf(mapName("exit", map), exitKey(map))}`),
+  );
+
+const exitKey = (map: MatchMap): string => [FROM_PEER, keyExpression(map)].filter(Boolean).join(" . ");
 
 /**
  * Answers denied packets with an ICMP error through the tunnel that they came from. A map holds the tunnel's mark for

@@ -5,6 +5,7 @@ import { PATH_PROBE_PORT, VXLAN_PORT } from "../desired/names.ts";
 import type { Ruleset, SharedMark } from "../desired/ruleset.ts";
 import { VETH } from "../desired/veth.ts";
 import { checkFlow, denyRest } from "./access-chains.ts";
+import { entryCondition } from "./client-sets.ts";
 import { deviceMappingChains, deviceMappingRules } from "./device-mapping-chains.ts";
 import { DROP_MUTED_INPUT, ENDPOINT_CHAINS, SIGNALS_AND_MUTED_OUTPUT } from "./endpoint-chains.ts";
 import { excessChains, TAKE_EXCESS_SIGNALS } from "./excess-chains.ts";
@@ -165,7 +166,8 @@ function prerouting(ruleset: Ruleset): Chain[] {
       name: "entry_routes",
       rules: [
         ...ruleset.entryMaps.map(
-          (map) => `${entryLookup(ruleset, map)} ${map.ports === "all" ? "goto captured" : "jump rule_entry"}`,
+          (map) =>
+            `${entryCondition(map)}${entryLookup(ruleset, map)} ${map.ports === "all" ? "goto captured" : "jump rule_entry"}`,
         ),
         "ct mark @exit_flows goto replies",
         ...denyRest(ruleset),

@@ -2,7 +2,7 @@ import { markText, peerTag } from "../desired/mark.ts";
 import { classId, NFT_TABLE } from "../desired/names.ts";
 import type { Ruleset } from "../desired/ruleset.ts";
 import { accessParts } from "./access-chains.ts";
-import { deviceMappingSets } from "./device-mapping-chains.ts";
+import { clientSets } from "./client-sets.ts";
 import { ENDPOINT_SETS } from "./endpoint-chains.ts";
 import { EXCESS_SETS } from "./excess-chains.ts";
 import { chains } from "./nft-chains.ts";
@@ -84,7 +84,7 @@ export function joinedParts(parts: readonly TableParts[]): TableParts {
 export function tableParts(ruleset: Ruleset, counts?: Counts): TableParts {
   const access = accessParts(ruleset);
   return {
-    sets: [...sets(ruleset, counts), ...deviceMappingSets(ruleset), ...access.sets],
+    sets: [...sets(ruleset, counts), ...access.sets],
     chains: [...access.chains, ...chains(ruleset)],
   };
 }
@@ -151,6 +151,7 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
       intervalSet("host", family, ruleset.hostAddresses),
       map(`refused${family}`, `${FAMILY[family].type} : mark; ${REFUSED_EXPIRY}`, []),
     ]),
+    ...clientSets(ruleset),
     ...tunnelSets(ruleset),
     ...ANSWER_MAPS,
     ...EXCESS_SETS,

@@ -1,5 +1,6 @@
 import { connect, type Socket } from "node:net";
 import type * as z from "zod";
+import { MAX_LINE_BYTES } from "../../base/line-reader.ts";
 import { DroppedValues } from "../../base/linux/plausible.ts";
 import type { ActivityReport } from "../../base/path-reports.ts";
 import { CONTROL_CLIENT_TIMING } from "../../base/timing/linux.ts";
@@ -117,6 +118,12 @@ class ControlConnection {
   call<M extends keyof typeof resultSchemas>(method: M, params?: unknown): Promise<z.infer<(typeof resultSchemas)[M]>> {
     if (this.#isClosed) return Promise.reject(this.#lost());
     const id = this.#nextId++;
+    const line = JSON.stringify({ id, method, params });
+    const bytes = Buffer.byteLength(line);
+    if (bytes > MAX_LINE_BYTES) {
+      const message = `the request ${method} has ${bytes} bytes, but the data plane reads at most ${MAX_LINE_BYTES}`;
+      return Promise.reject(new ControlError({ code: "INVALID_REQUEST", message }));
+    }
     return new Promise((resolve, reject) => {
       const timer = setTimeout(() => {
         this.#waitingById.delete(id);
@@ -125,7 +132,7 @@ class ControlConnection {
         );
       }, CONTROL_CLIENT_TIMING.answerLimitMs);
       this.#waitingById.set(id, { method, timer, reject, resolve: resolve as (value: unknown) => void });
-      this.#socket.write(`${JSON.stringify({ id, method, params })}\n`);
+      this.#socket.write(`${line}\n`);
     });
   }
 

@@ -6,6 +6,7 @@ import {
   formatCidr,
   type IpAddress,
   isInCidr,
+  outermost,
   Prefixes,
   parseAddress,
   parseCidr,
@@ -127,7 +128,9 @@ function guardedRoutes(table: RouteTable, foreign: readonly Cidr[], host: HostIn
       .filter((route) => leadsOutward(route, outward) && named.longestAround(route.network) !== undefined)
       .map(({ network }) => network),
   ];
-  const fromOwn = own.flatMap((source) =>
+  // One capture for the devices' range stands for those of thousands of devices.
+  const range = parseCidr(table.access?.devices?.range ?? "");
+  const fromOwn = (destinations.length === 0 ? [] : outermost([...own, ...(range ? [range] : [])])).flatMap((source) =>
     destinations.filter(({ family }) => family === source.family).map((destination) => ({ source, destination })),
   );
   // Also capture this site's own mapped addresses: a packet from another site keeps such a destination if conntrack
