@@ -1,52 +1,20 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { createAuthority } from "@arctic/testkit/agents/authority.ts";
-import { startCluster } from "@arctic/testkit/cluster/cluster.ts";
-import { type Child, makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
-import { probe, serve } from "@arctic/testkit/probes/probes.ts";
-import { BUILT } from "../dataplane/testbeds.ts";
+import type { World } from "@arctic/testkit/hosts/world.ts";
+import { probe } from "@arctic/testkit/probes/probes.ts";
 import { limited, median, type Row } from "../support/report.ts";
+import { PORTS, type Site, withSites } from "./sites.ts";
 
 /**
  * Runs real sites, each with an agent, a data plane and a machine in its LAN. One compose file joins them in a mesh.
  */
 
-const AGENT = fileURLToPath(new URL("../../packages/agent/dist/main.js", import.meta.url));
-const ARCTIC = fileURLToPath(new URL("../../packages/cli/bin/arctic.js", import.meta.url));
-const PORTS = [7000, 7001];
 const CHANGES = 5;
 
 export async function meshRows(count: number): Promise<Row[]> {
-  const numbers = Array.from({ length: count }, (_, at) => at + 1);
-  const world = await makeHosts(["wan", ...numbers.flatMap((number) => [`site${number}`, `lan${number}`])]);
-  const authority = createAuthority("bench-root", { isLimited: true });
-  try {
-    await world.inside("wan", "sh", "-c", "ip link add br0 up type bridge && ip address add 10.70.0.254/24 dev br0");
-    const sites: Site[] = [];
-    for (const number of numbers) sites.push(await startSite(world, number, authority.rootsPath));
+  return withSites(count, [], async ({ world, sites, arctic, found }) => {
+    const numbers = sites.map((_, at) => at + 1);
     const lines = composeLines(numbers);
-    const license = await world.file("license.json", JSON.stringify(authority.issue({ max_nodes: count })));
-    const arctic = async (...argv: string[]) => {
-      const child = world.start(
-        "wan",
-        process.execPath,
-        ARCTIC,
-        ...argv,
-        "--yes",
-        "--config",
-        `${world.folder}/config.yaml`,
-      );
-      await child.ended;
-      if (child.process.exitCode !== 0) throw new Error(`arctic ${argv.join(" ")} failed:\n${child.output()}`);
-    };
-    await arctic(
-      "compose",
-      "apply",
-      await world.file("mesh.yaml", lines.join("\n")),
-      "--license-file",
-      license,
-      "--save-config",
-    );
+    await found(lines);
     let silent = await wrongDirections(world, numbers, 7000);
     for (let tries = 0; silent > 0 && tries < 10; tries += 1) silent = await wrongDirections(world, numbers, 7000);
     const changedMs: number[] = [];
@@ -61,33 +29,7 @@ export async function meshRows(count: number): Promise<Row[]> {
       limited(`directions that do not behave as the rule says, out of ${count * (count - 1)}`, "", silent, 0),
       limited("a changed rule is in force everywhere", "ms", median(changedMs), 2000),
     ];
-  } finally {
-    authority.remove();
-    await world.destroy();
-  }
-}
-
-interface Site {
-  readonly agent: Child;
-  readonly dataplane: Child;
-}
-
-async function startSite(world: World<string>, number: number, rootsPath: string): Promise<Site> {
-  const site = `site${number}`;
-  const lan = `lan${number}`;
-  const shell = (host: string, ...commands: string[]) => world.inside(host, "sh", "-c", commands.join(" && "));
-  const up = (link: string, cidr: string) => `ip link set ${link} up && ip address add ${cidr} dev ${link}`;
-  await shell("wan", `ip link add ${site} up master br0 type veth peer name wan0 netns ${world.name(site)}`);
-  const cable = `ip link add lan0 type veth peer name eth0 netns ${world.name(lan)}`;
-  await shell(site, cable, "ip link set lo up", up("wan0", `10.70.0.${number}/24`), up("lan0", `10.71.${number}.1/24`));
-  await shell(lan, up("eth0", `10.71.${number}.2/24`), `ip route add default via 10.71.${number}.1`);
-  await serve(world, lan, [`10.71.${number}.2`], PORTS);
-  const programs = {
-    "arctic-dataplane": { file: BUILT, flags: ["--workers", "1"] },
-    "arctic-agent": { file: AGENT, settings: { ARCTIC_LICENSE_ROOTS: rootsPath } },
-  };
-  const cluster = await startCluster({ world, gateways: { [site]: programs } });
-  return { agent: cluster.process(site, "arctic-agent"), dataplane: cluster.process(site, "arctic-dataplane") };
+  });
 }
 
 function composeLines(numbers: readonly number[]): string[] {

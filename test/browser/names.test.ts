@@ -82,6 +82,7 @@ describeInBrowser("the dashboard's names", () => {
 
   it("shows the lookup as the first step of a trace", async () => {
     office.dataplane.trace = { hops: [{ name: "destination", status: "ok", text: "works" }] };
+    office.dataplane.lookup = () => ({ status: "NOERROR", addresses: ["10.2.0.11"], elapsed_ms: 1 });
     await follow("Trace");
     await field("source").fill("peer-0.arctic.internal");
     await field("destination").fill("wiki");

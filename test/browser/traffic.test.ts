@@ -37,7 +37,7 @@ function flowsAt(side: FlowSide): FlowSearch {
   };
 }
 
-describeInBrowser("traffic and flows, for a viewer, in a cluster with one old data plane", () => {
+describeInBrowser("traffic and flows, for a viewer, in a cluster with one data plane that does not answer", () => {
   let office: Office;
   let browser: Browser;
   let page: Page;
@@ -72,11 +72,11 @@ describeInBrowser("traffic and flows, for a viewer, in a cluster with one old da
   it("shows the same busiest client as the CLI, and names the gateway that is missing", async () => {
     const viewer = await office.colleague("viewer", "--role viewer");
     const { code, stdout } = await viewer.run("top --timeout 60");
-    expect(stdout).toMatch(/^10\.2\.0\.7 +lab +20\.0 Mbit\/s +400\.0 kbit\/s +1 +peer-1$/m);
+    expect(stdout).toMatch(/^10\.2\.0\.7 +lab +20\.0 Mbit\/s +400 kbit\/s +1 +peer-1$/m);
     expect(code).toBe(6);
     await follow("Traffic");
     await page.getByRole("row", { name: /^10\.2\.0\.7 ?lab 20\.0 Mbit\/s/ }).waitFor();
-    await expect.poll(notes, PATIENT).toMatch(/^peer-2: .*older than the agent/);
+    await expect.poll(notes, PATIENT).toMatch(/^peer-2: the data plane of this host did not answer/);
     expect(stdout).toContain(await notes());
     expect(await scrollsSideways()).toBe(false);
   });

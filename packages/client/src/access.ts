@@ -371,7 +371,11 @@ const just = (subject: Statement["subject"], value: object | undefined): Stateme
 const ruleBody = (body: unknown): RuleInput => OPERATIONS.putRule.body.parse(body);
 
 /** Returns the proposed approval. Throws ApiError if it differs from the grant in a field that the grant names. */
-function withinGrant(proposed: object, { changed_routes: _, ...grant }: Grant, endpoint: string): object {
+function withinGrant(
+  proposed: object,
+  { changed_routes: _, follows_rules: __, ...grant }: Grant,
+  endpoint: string,
+): object {
   const fields = proposed as Readonly<Record<string, unknown>>;
   const text = (value: unknown) => JSON.stringify(value ?? null, ["route_id", "source_cidr", "dest_cidr"]);
   const given = Object.entries(grant).filter(([, value]) => value !== undefined);

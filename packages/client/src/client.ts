@@ -229,6 +229,8 @@ function clientOver(session: HttpSession, extra: CallHeaders) {
       ),
     getService: (serviceId: ServiceId) => call("getService", { params: { service_id: serviceId } }),
     /** The source defaults to the answering peer. */
+    /** Says what a new service would open beyond the rules. Changes nothing. */
+    checkService: (body: BodyOf<"checkService">) => call("checkService", { body }),
     createService: async (body: BodyOf<"createService">) => {
       // The signed request has to name the source, or a relaying peer could have another peer create the service.
       const source_peer_id = body.source_peer_id ?? extra.peer ?? (await session.answeringPeer());

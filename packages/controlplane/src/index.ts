@@ -30,7 +30,7 @@ export { networkState, overviewOf, pathText, siteState } from "./overview/overvi
 export { isPublicAddress, onlyBareAddress, publicStandIn } from "./overview/public-peers.ts";
 export { hostIn } from "./overview/reach.ts";
 export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";
-export { differenceOf, effects, NO_EFFECTS } from "./plan/effects.ts";
+export { differenceOf, effects, NO_EFFECTS, type Surroundings } from "./plan/effects.ts";
 export { apply, diff, diffToStored, isChanging, type Step, selectorsOf, subjectAfter } from "./plan/planner.ts";
 export { deviceRenaming, rulesNamingDevice, withGroupRenamed } from "./plan/renames.ts";
 export {
@@ -86,6 +86,7 @@ export {
   UNTRACED_HOP,
 } from "./queries/trace.ts";
 export { withDetail, withDetailOnly } from "./records/fault-detail.ts";
+export type { ServiceTerms } from "./records/service-openings.ts";
 export { accessIn, accessOf, atSessionGateway, connectable, pendingAddress } from "./resources/access.ts";
 export {
   type Configuration,

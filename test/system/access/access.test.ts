@@ -102,6 +102,33 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
   );
 
   test.each([
+    ["its entry", ["a"]],
+    ["its exit", ["b"]],
+  ] as const)(
+    "between networks, a service carries only what the rules allow, also if %s alone checks",
+    async (_, only) => {
+      const routes = [{ route_id: 1, priority: 0, source_cidr: "10.71.1.0/24", dest_cidr: "10.64.0.0/10" }];
+      const narrow = [...routes, { route_id: 2, priority: 0, dest_cidr: "10.71.3.0/24" }];
+      const services = {
+        a: [service(SERVICE_ROUTED, "entry", PEERS.b, { routes: narrow })],
+        b: [service(SERVICE_ROUTED, "exit", PEERS.a, { routes: narrow })],
+      };
+      const ends = { source_peer_id: PEERS.a, target_peer_id: PEERS.b };
+      const terms = { ...ends, name: "limit", follows_rules: true, requires_interface: false, routes: narrow };
+      await gateways.apply(NETWORKS, [], { services });
+      const held = hold(world, "client", "10.71.3.2", 7001);
+      for (const line of [/tcp flows/, /udp flows/]) await held.waitFor(line);
+      await gateways.apply(NETWORKS, [rule("office", "hq", "tcp/7000,udp/7000")], { services, terms, only });
+      await held.ended;
+      await expectSeen("client", {
+        ...both("10.71.1.2 10.71.3.2", "10.71.3.1"),
+        ...both("10.71.1.2 10.71.3.2", null, 7001),
+        ...both("10.71.1.2 10.99.0.9", "10.71.3.1", 7001),
+      });
+    },
+  );
+
+  test.each([
     ["an IPv4 network", undefined, "10.71.3.77/24", "10.71.3.77"],
     ["an IPv6 network", undefined, "fd71:3::77/64", "fd71:3::77"],
     ["a mapped network", "10.203.3.0/24", "10.71.3.78/24", "10.203.3.78"],

@@ -8,6 +8,8 @@ import { dataplanesOn, startCluster } from "@arctic/testkit/cluster/cluster.ts";
 import { PEER_A, PEER_B, PEER_C, planOf, planPeer } from "@arctic/testkit/dataplanes/plans.ts";
 import type { Child, World } from "@arctic/testkit/hosts/world.ts";
 import { planFromAccess } from "../../../packages/controlplane/src/host-plan/plan-from-access.ts";
+import { serviceMatches, withServiceMatches } from "../../../packages/controlplane/src/host-plan/service-matches.ts";
+import { namedIn, type ServiceTerms } from "../../../packages/controlplane/src/records/service-openings.ts";
 
 export const PEERS = { a: PEER_A, b: PEER_B, c: PEER_C } as const satisfies Record<string, PeerId>;
 export type Gateway = keyof typeof PEERS;
@@ -25,6 +27,8 @@ interface ApplyOptions {
   /** The hosts that get the new plan. The other hosts keep their current plans. */
   readonly only?: readonly Gateway[];
   readonly services?: Partial<Record<Gateway, readonly PlanService[]>>;
+  /** If present, the services carry only what a service with these terms may carry. */
+  readonly terms?: ServiceTerms;
   /** Whether a rule that allows ping to a network includes its gateways, as in a new cluster. */
   readonly pingsGateways?: boolean;
 }
@@ -39,24 +43,30 @@ export async function startGateways(world: World, addresses: Readonly<Record<str
     ALL.map(async (host) => ({ client: cluster.dataplane(host), identity: await cluster.dataplane(host).identity() })),
   );
   const at = (host: Gateway) => started[ALL.indexOf(host)] as (typeof started)[number];
-  const applyAt = async (host: Gateway, access: Access, more: readonly PlanService[], pingsGateways: boolean) => {
+  const applyAt = async (host: Gateway, access: Access, { pingsGateways = false, terms, ...options }: ApplyOptions) => {
     const others = ALL.filter((other) => addresses[host + other] !== undefined);
     const peers = others.map((other) =>
       planPeer(PEERS[other], other, [addresses[host + other] ?? ""], at(other).identity),
     );
     const derived = planFromAccess(access, PEERS[host], undefined, [], { pingsGateways });
     const services = derived.services.filter(({ peer_id }) => peers.some((peer) => peer.peer_id === peer_id));
+    const matches = terms && serviceMatches(terms, namedIn({ access }));
+    const more = (options.services?.[host] ?? []).map((one) => ({
+      ...one,
+      ...(matches && { is_limited: true as const }),
+    }));
+    const matchesByService = new Map(more.map(({ service_id }) => [service_id, matches ?? []]));
     await at(host).client.apply({
       ...planOf(PEERS[host], peers, [...services, ...more]),
-      ...(derived.access && { access: derived.access }),
+      ...(derived.access && { access: withServiceMatches(derived.access, matchesByService) }),
     });
   };
   return {
     client: (host) => at(host).client,
     process: (host) => cluster.process(host, "arctic-dataplane"),
-    apply: async (networks, rules, { only, services = {}, pingsGateways = false } = {}) => {
+    apply: async (networks, rules, { only, ...options } = {}) => {
       const access = new Access(networks, rules);
-      await Promise.all((only ?? ALL).map((host) => applyAt(host, access, services[host] ?? [], pingsGateways)));
+      await Promise.all((only ?? ALL).map((host) => applyAt(host, access, options)));
       if (only === undefined) await Promise.all(started.map(({ client }) => untilActive(client)));
     },
     close: () => cluster.close(),

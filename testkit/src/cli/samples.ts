@@ -38,6 +38,8 @@ export function sampleService(name: string, more: Partial<Service> = {}): Servic
     transport_type: "tcp",
     requires_interface: false,
     fully_transparent: false,
+    follows_rules: true,
+    opens: [],
     bandwidth_limit_mbps: 0,
     routes: [{ route_id: 1, priority: 0, dest_cidr: "10.9.0.0/16" }],
     created_at: "2026-01-01T00:00:00.000Z",

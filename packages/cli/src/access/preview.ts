@@ -1,9 +1,18 @@
 /** Tells the operator what a change will do, before any command makes it. */
 
-import type { ChangeEffects, Client, PolicyChange } from "@arctic/client";
-import { effectWarnings, resourceOf } from "@arctic/controlplane";
+import {
+  ApiError,
+  type ChangeEffects,
+  type Client,
+  type PolicyChange,
+  type RouteInput,
+  type Service,
+} from "@arctic/client";
+import { compact } from "@arctic/client/schema";
+import { effectWarnings, NO_EFFECTS, resourceOf } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
+import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 
 const SHOWN = 10;
@@ -31,6 +40,28 @@ export function effectLines(all: ChangeEffects): string[] {
   ];
   return [...linesOf("opens", all.opens), ...linesOf("closes", all.closes), ...effectWarnings(all)].map(oneLine);
 }
+
+/** Says what a change of a service opens and closes, and returns that. An absent service opens nothing. */
+export function sayServiceEffects(before: Opening | undefined, after: Opening | undefined): ChangeEffects {
+  const onlyIn = (own: Opening | undefined, other: Opening | undefined) =>
+    own?.opens.filter((line) => !other?.opens.includes(line)) ?? [];
+  const effects = { ...NO_EFFECTS, opens: onlyIn(after, before), closes: onlyIn(before, after) };
+  for (const line of effectLines(effects)) say(line);
+  return effects;
+}
+
+/** Says what these routes would open and close in place of a service's own. A refusal is left to the change itself. */
+export async function sayRouteEffects(client: Client, service: Service, routes: readonly RouteInput[]): Promise<void> {
+  const { name, source_peer_id, target_peer_id, requires_interface, follows_rules } = service;
+  const terms = { name, source_peer_id, target_peer_id, requires_interface, follows_rules };
+  const after = await client.checkService({ ...terms, routes: routes.map(compact) }).catch((error: unknown) => {
+    if (!(error instanceof ApiError)) throw error;
+    return service;
+  });
+  sayServiceEffects(service, after);
+}
+
+type Opening = Pick<Service, "opens">;
 
 /** The effects below the numbered steps of a plan. */
 export function planEffectLines(all: ChangeEffects): string[] {

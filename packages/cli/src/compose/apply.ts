@@ -158,9 +158,10 @@ class PlanRunner {
       }
       case "update_service": {
         const client = await this.#ownerClient(step.service.source_peer);
-        await client
-          .ifMatch(step.current.etag)
-          .updateService(step.id, serviceChange(step.service, this.#idOf(step.service.target_peer)));
+        const { follows_rules, ...change } = serviceChange(step.service, this.#idOf(step.service.target_peer));
+        // A 0.8 source peer refuses this field, so send it only if it changes.
+        const rules = follows_rules === step.current.follows_rules ? {} : { follows_rules };
+        await client.ifMatch(step.current.etag).updateService(step.id, { ...change, ...rules });
         return;
       }
       case "delete_service": {

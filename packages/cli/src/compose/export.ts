@@ -83,6 +83,7 @@ function serviceValue(service: Service, source: string, target: string): Compose
     target_peer: target,
     transport_type: service.transport_type,
     ...(service.fully_transparent ? { fully_transparent: true } : {}),
+    ...(service.follows_rules ? {} : { follows_rules: false }),
     ...(hasInterface ? { interface: { enabled: service.requires_interface, ipv4, ipv6, parent } } : {}),
     ...(service.bandwidth_limit_mbps === 0 ? {} : { qos: { bandwidth_limit_mbps: service.bandwidth_limit_mbps } }),
     ...(service.routes.length === 0

@@ -80,6 +80,7 @@ const FIELD_ORDER = [
   "target_peer",
   "transport_type",
   "fully_transparent",
+  "follows_rules",
   "interface",
   "enabled",
   "ipv4",

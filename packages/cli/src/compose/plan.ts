@@ -1,5 +1,5 @@
 import type { CreateService, Peer, RouteInput, Service, UndoneChange, UpdatePeer, UpdateService } from "@arctic/client";
-import { peerGrants, peersIn, serviceGrants } from "@arctic/controlplane";
+import { peerGrants, peersIn, type ServiceTerms, serviceGrants } from "@arctic/controlplane";
 import { hostPortReader } from "@arctic/core/readers";
 import type { ObservedAccess } from "../access/observe.ts";
 import { type AccessPlan, type AccessStep, planAccess } from "./policy/plan.ts";
@@ -88,16 +88,24 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
   });
   const skipped = new Set(unreachable.map(({ peer }) => peer));
   const peerUpdates = compose.peers.flatMap((peer) => peerUpdate(compose, peer, stateOf(peer.name)));
-  const services = compose.services
-    .filter(({ source_peer, target_peer }) => !skipped.has(source_peer) && !skipped.has(target_peer))
-    .flatMap((service) => serviceSteps(service, observed));
+  const possible = compose.services.filter(
+    ({ source_peer, target_peer }) => !skipped.has(source_peer) && !skipped.has(target_peer),
+  );
+  const services = possible.flatMap((service) => serviceSteps(service, observed));
   const unlisted = unlistedServices(compose, observed);
   const pruned: Step[] = unlisted.map(({ name, id }) => ({ type: "delete_service", name, id, why: "pruned" }));
+  const wanted = possible.map((service) => termsOf(service, observed));
+  const kept = observed.services.filter(
+    ({ id, name, source_peer_id }) =>
+      !wanted.some((one) => one.name === name && one.source_peer_id === source_peer_id) &&
+      !(isPruning && unlisted.some((one) => one.id === id)),
+  );
   const { steps: accessSteps, ...access } = planAccess(
     compose,
     observed.access,
     (peer) => idOf(stateOf(peer)),
     isPruning,
+    { before: observed.services, after: [...kept, ...wanted] },
   );
   const isPossible = ({ step }: AccessStep) => !peersIn(step.wanted ?? {}).some((peer) => skipped.has(peer));
 
@@ -276,12 +284,25 @@ function serviceSteps(service: ComposeService, observed: Observed): Step[] {
     .filter((other) => other !== current && other.name === current.name && other.source_peer_id === sourceId)
     .map(({ name, id }): Step => ({ type: "delete_service", name, id, why: "repeated" }));
   const isBlocked = current.approval === "missing" && observed.access?.requiresApproval === true;
-  const wanted = { ...serviceFields(service), target_peer_id: targetId ?? service.target_peer };
+  const wanted = termsOf(service, observed);
   // An update also approves the service.
-  const isGranting = isBlocked || serviceGrants(current, wanted);
+  const isGranting = isBlocked || serviceGrants(current, { ...serviceFields(service), ...wanted });
   if (differs.length > 0) steps.push({ type: "update_service", service, id: current.id, current, differs, isGranting });
   else if (isBlocked) steps.push({ type: "approve_service", current });
   return steps;
+}
+
+/** What decides about the traffic of a service in the file. A peer that has no id yet appears under its name. */
+function termsOf(service: ComposeService, observed: Observed): ServiceTerms {
+  const idOrName = (name: string) => idOf(observed.peerByName.get(name)) ?? name;
+  const source_peer_id = idOrName(service.source_peer);
+  const current = existingService(service, observed, source_peer_id);
+  return {
+    ...serviceFields(service),
+    source_peer_id,
+    target_peer_id: idOrName(service.target_peer),
+    follows_rules: service.follows_rules ?? current?.follows_rules ?? true,
+  };
 }
 
 /** The existing service with the same name and source peer. */
@@ -335,6 +356,7 @@ function serviceDifferences(
     ["interface.ipv6", current.desired_ipv6_cidr ?? "none", service.interface?.ipv6 ?? "none"],
     ["interface.parent", current.interface_parent ?? "none", service.interface?.parent ?? "none"],
     ["fully_transparent", String(current.fully_transparent), String(wanted.fully_transparent)],
+    ["follows_rules", String(current.follows_rules), String(wanted.follows_rules ?? current.follows_rules)],
     ["bandwidth_limit_mbps", String(current.bandwidth_limit_mbps), String(wanted.bandwidth_limit_mbps)],
     ["routes", routesText(current.routes), routesText(wanted.routes)],
   ];

@@ -37,6 +37,8 @@ const serviceSchema = z
     target_peer: name,
     transport_type: readBy(choiceReader(["tcp", "kcp"]), z.enum(["tcp", "kcp"])).default("tcp"),
     fully_transparent: yesOrNo.default(false),
+    /** If omitted, a new service follows the rules, and an existing service keeps its setting. */
+    follows_rules: yesOrNo.optional(),
     interface: interfaceSchema.optional(),
     qos: z.strictObject({ bandwidth_limit_mbps: api.bandwidth_limit_mbps }).optional(),
     routes: z
@@ -122,6 +124,7 @@ export function serviceFields(service: ComposeService) {
     desired_ipv6_cidr: service.interface?.ipv6,
     interface_parent: service.interface?.parent,
     fully_transparent: service.fully_transparent,
+    follows_rules: service.follows_rules,
     bandwidth_limit_mbps: service.qos?.bandwidth_limit_mbps ?? 0,
     routes: service.routes,
   };

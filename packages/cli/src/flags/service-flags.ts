@@ -35,6 +35,11 @@ export const serviceFlags = {
     allowNo: true,
     summary: "Keep the client's source address. Needs --requires-interface.",
   }),
+  "follow-rules": Flags.boolean({
+    allowNo: true,
+    summary:
+      "Between named networks, carry only what the rules allow. This is the default. --no-follow-rules opens all ports of the routes.",
+  }),
   "bandwidth-limit": flagReadBy(readRate)({
     helpValue: "MBIT/S",
     summary: "Bandwidth limit for each direction, such as 100 or 2.5G. 0 means no limit.",
@@ -54,6 +59,7 @@ export function serviceFieldsFrom(
     desired_ipv6_cidr: flags["desired-ipv6"],
     interface_parent: flags["interface-parent"] || undefined,
     fully_transparent: flags["fully-transparent"],
+    follows_rules: flags["follow-rules"],
     bandwidth_limit_mbps: flags["bandwidth-limit"],
   };
   const present = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined));

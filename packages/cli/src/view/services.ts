@@ -46,6 +46,7 @@ export function serviceText(service: Service, names: NameById): string {
     ["interface", interfaceText(service)],
     ["parent interface", service.interface_parent],
     ["transparent", yesNo(service.fully_transparent)],
+    ["follows the rules", yesNo(service.follows_rules)],
     ["limit", limitText(service)],
     ["created", service.created_at],
     ...(service.traffic === undefined ? [] : trafficPairs(service.traffic)),

@@ -234,6 +234,7 @@ const grantSchema = z.strictObject({
   target_peer_id: peerId.optional(),
   requires_interface: yesOrNo.optional(),
   fully_transparent: yesOrNo.optional(),
+  follows_rules: yesOrNo.optional(),
   desired_ipv4_cidr: readBy(interfaceAddressReader(4), z.string()).nullable().optional(),
   desired_ipv6_cidr: readBy(interfaceAddressReader(6), z.string()).nullable().optional(),
   /** Replaces all approved routes. */

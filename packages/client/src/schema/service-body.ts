@@ -16,6 +16,7 @@ export function newBody(body: CreateService, id: ServiceId, createdAt: string): 
     ...(body.desired_ipv6_cidr === undefined ? {} : { desired_ipv6_cidr: body.desired_ipv6_cidr }),
     ...(body.interface_parent === undefined ? {} : { interface_parent: body.interface_parent }),
     fully_transparent: body.fully_transparent ?? false,
+    ...(body.follows_rules !== false && { follows_rules: true }),
     bandwidth_limit_mbps: body.bandwidth_limit_mbps ?? 0,
     routes: (body.routes ?? []).map((route, index) => ({ route_id: index + 1, ...compact(route) })),
     created_at: createdAt,

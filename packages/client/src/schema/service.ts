@@ -72,6 +72,10 @@ const serviceSchema = z.object({
   /** The parent of the service's interface on the source host. If absent, the data plane chooses it. */
   interface_parent: z.string().optional(),
   fully_transparent: z.boolean(),
+  /** Whether the rules decide between named networks and devices. If false, the service opens all ports of its routes. */
+  follows_rules: z.boolean().default(false),
+  /** What the service opens beyond the rules, one line for each pair of networks. */
+  opens: z.array(z.string()).default([]),
   /** The limit for each direction. 0 means no limit. */
   bandwidth_limit_mbps: z.int().min(0),
   routes: z.array(routeSchema),
@@ -108,6 +112,8 @@ const settings = {
   transport_type: readBy(choiceReader(["tcp"], { kcp: "tcp" }), z.literal("tcp")).optional(),
   requires_interface: yesOrNo.optional(),
   fully_transparent: yesOrNo.optional(),
+  /** Default for a new service: true. */
+  follows_rules: yesOrNo.optional(),
   bandwidth_limit_mbps: readBy(readRate, z.int().min(0).max(1_000_000)).optional(),
   routes: routeInputs.optional(),
 };
@@ -175,6 +181,16 @@ export const serviceOperations = {
     body: createServiceSchema,
     reply: serviceSchema,
     status: 201,
+  },
+  checkService: {
+    ...base,
+    method: "POST",
+    path: "/v1/services/check",
+    access: "services.read",
+    license: "exempt",
+    summary: "What a new service would open beyond the rules; changes nothing",
+    body: createServiceSchema,
+    reply: serviceSchema.pick({ opens: true }),
   },
   updateService: {
     ...base,

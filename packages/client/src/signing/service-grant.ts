@@ -36,10 +36,16 @@ function grantIn({ name, params, body = {}, reply }: ServiceWrite): Grant | unde
       const request = OPERATIONS.createService.body.parse(body);
       const service = reply as ReplyOf<"createService">;
       const source_peer_id = request.source_peer_id ?? service.source_peer_id;
-      return { ...settingsOf({ routes: [], ...request }, service), source_peer_id };
+      return {
+        ...settingsOf({ routes: [], ...request }, service),
+        source_peer_id,
+        follows_rules: request.follows_rules,
+      };
     }
-    case "updateService":
-      return settingsOf(OPERATIONS.updateService.body.parse(body), reply as ReplyOf<"updateService">);
+    case "updateService": {
+      const request = OPERATIONS.updateService.body.parse(body);
+      return { ...settingsOf(request, reply as ReplyOf<"updateService">), follows_rules: request.follows_rules };
+    }
     case "addRoutes": {
       const { route_ids } = reply as ReplyOf<"addRoutes">;
       const { routes } = OPERATIONS.addRoutes.body.parse(body);

@@ -1,9 +1,10 @@
 /** Validates changes against the state that they would produce together. */
 
 import { valueOfDefaults } from "@arctic/client/schema";
-import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/access";
+import { DEVICE_DEFAULTS, deviceVersionsIn, LEVEL, levelOf, type Policy } from "@arctic/core/access";
 import { Refusal } from "../base/refusal.ts";
 import { inheritedRules } from "../checks/address-reuse.ts";
+import { capacityRefusal } from "../checks/capacity.ts";
 import { type Draft, type Edit, untouched } from "../checks/draft.ts";
 import { refusalsIn } from "../checks/refusals.ts";
 import { gatewaysIn } from "../host-plan/plan-from-registry.ts";
@@ -52,6 +53,11 @@ export function validateChanges(scene: ChangeScene, changes: readonly Requested[
   const versions = hasDevices ? deviceVersionsIn(peer.node.registry.live("policy")) : [];
   for (const refusals of [refusalsIn(draft), inheritedRules(draft, versions)])
     for (const { code, message } of refusals) throw new Refusal(code, message);
+  const tooLarge = capacityRefusal(draft, policy.access, (id) => {
+    const body = peer.bodyOf(id);
+    return { name: peer.nameOf(id), level: body === undefined ? LEVEL : levelOf(body) };
+  });
+  if (tooLarge !== undefined) throw new Refusal("INVALID_REQUEST", tooLarge);
   const names = [servers, domains, clusterDomain ?? []].flat();
   const all: Planned[] = [
     networks,

@@ -6,7 +6,6 @@ import {
   atItsSite,
   contains,
   type ForwardedDomain,
-  formatPorts,
   type Gateways,
   hostRoutesInto,
   isOwnAddress,
@@ -25,6 +24,7 @@ import type { PlanAccess, PlanService } from "@arctic/dataplane/internal/plan";
 import { forwardingRules } from "../names/forwarding.ts";
 import { hostMatches } from "./host-matches.ts";
 import { networkLegs } from "./network-legs.ts";
+import { limitsOf } from "./service-matches.ts";
 
 export interface AccessPlan {
   readonly services: readonly PlanService[];
@@ -151,9 +151,8 @@ function derive(
         ...(at >= matches.length && { opens_host: true as const }),
         sources: indexOf.get(from) ?? 0,
         destinations: indexOf.get(to) ?? 0,
-        ...(ports === undefined ? {} : { ports: ports.map(formatPorts) }),
+        ...limitsOf(ports, expires_at),
         ...(proxy === false && { proxy }),
-        ...(expires_at && { expires_at: new Date(expires_at).toISOString() }),
       })),
       captured: [
         ...foreign.map(({ addresses }) => ({ dest_cidr: formatCidr(addresses) })),

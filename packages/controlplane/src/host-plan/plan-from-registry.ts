@@ -14,10 +14,12 @@ import { isDnsName } from "@arctic/core/internal";
 import type { NetworkPlan, PlanAccess, PlanPeer, PlanService } from "@arctic/dataplane/internal/plan";
 import { deviceServiceOf } from "../records/device-service.ts";
 import { type HostPort, hostPortText, isAddress, type LinkEnd, parseHostPort } from "../records/host-port.ts";
+import { namedIn, type ServiceTerms, serviceTermsOf } from "../records/service-openings.ts";
 import type { PlanSource } from "../records/view.ts";
 import { deviceEndpoints } from "./device-endpoints.ts";
 import { planDevices, planFromAccess } from "./plan-from-access.ts";
 import { planResolver } from "./plan-resolver.ts";
+import { serviceMatches, withServiceMatches } from "./service-matches.ts";
 
 const NO_ACCESS: PlanAccess = { address_sets: [], matches: [], captured: [], networks: [] };
 
@@ -38,8 +40,18 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
   const refusalAt = (role: PlanService["role"], other: PeerId) =>
     gateways(other).problem ?? refusalOf(source, role, other);
   const derivedIds = new Set(derived.map(({ service_id }) => service_id));
+  const local = localServices(source).filter(({ id }) => !derivedIds.has(id));
+  const matchesByService = new Map(
+    local.flatMap(({ id, terms }) => {
+      const matches = serviceMatches(terms, namedIn(source.policy));
+      return matches === undefined ? [] : [[id, matches] as const];
+    }),
+  );
   const services = [
-    ...localServices(source).flatMap((service) => (derivedIds.has(service.id) ? [] : planService(source, service))),
+    ...local.map((service) => ({
+      ...planService(source, service),
+      ...(matchesByService.has(service.id) && { is_limited: true as const }),
+    })),
     ...derived.map((service) => ({
       ...service,
       ...given("refuse", refusalAt(service.role, service.peer_id as PeerId)),
@@ -54,12 +66,16 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
   const own = access && { ...access, ...given("devices", devices) };
   const served = mayCarry && source.sharesDeviceKey ? withStandbyDevices(own, source.policy, source.self) : own;
   const withPort = served?.devices && { ...served.devices, ...given("port", source.devicePort) };
+  const ofRules = served && { ...served, ...given("devices", withPort) };
   return {
     format: 1,
     peer_id: source.self,
     peers: ([...named].sort() as PeerId[]).flatMap((peer) => planPeer(source, peer, relays.includes(peer)) ?? []),
     services,
-    ...given("access", served && { ...served, ...given("devices", withPort) }),
+    ...given(
+      "access",
+      matchesByService.size === 0 ? ofRules : withServiceMatches(ofRules ?? NO_ACCESS, matchesByService),
+    ),
     ...given("resolver", resolverOf(source, gateways, served)),
     cluster_endpoints: clusterEndpoints(source),
     ...given("device_endpoints", deviceEndpointsIn(source)),
@@ -133,6 +149,7 @@ interface LocalService {
   readonly role: "entry" | "exit";
   readonly other: PeerId;
   readonly body: ServiceBody;
+  readonly terms: ServiceTerms;
   /** Undefined while the service waits for an approval. */
   readonly carried: ServiceBody["routes"] | undefined;
 }
@@ -164,7 +181,13 @@ function localService(source: PlanSource, record: LiveRecord): LocalService | un
   const { owner } = record;
   if (!isId("peer", owner) || owner === target || ![owner, target].includes(source.self)) return undefined;
   if (source.policy.approvalOf(record.id) === "ended") return undefined;
-  const common = { id: record.id, owner, body, carried: carriedRoutes(source.policy, record) };
+  const common = {
+    id: record.id,
+    owner,
+    body,
+    terms: serviceTermsOf(source.policy, record),
+    carried: carriedRoutes(source.policy, record),
+  };
   if (owner === source.self) return { ...common, role: "entry", other: target };
   // An exit serves only members. A non-member's record must not open anything on this host.
   if (target === source.self && isMember(source, owner)) return { ...common, role: "exit", other: owner };

@@ -243,7 +243,7 @@ function servedWays(services: readonly Service[], client: Member, server: Member
     return [named.prefix > whole.prefix ? { part: named, isWhole: false } : { part: whole, isWhole: true }];
   };
   return services
-    .filter(({ target_peer_id }) => server.peer_ids.includes(target_peer_id))
+    .filter(({ target_peer_id, follows_rules }) => !follows_rules && server.peer_ids.includes(target_peer_id))
     .flatMap(({ name, routes }) =>
       routes.flatMap(({ source_cidr, dest_cidr }) =>
         within(client, source_cidr).flatMap((from) =>

@@ -7,12 +7,14 @@ import { formatAddress } from "@arctic/core/cidr";
 import type { HostPorts } from "@arctic/core/internal";
 import { placeholdersFor } from "../devices/enrolled.ts";
 import { forwardersOf } from "../names/forwarding.ts";
+import { type Named, namedIn, type ServiceTerms } from "../records/service-openings.ts";
 import { accessIn, connectable } from "../resources/access.ts";
 import type { State } from "../resources/state.ts";
 import { itemsOf } from "../resources/state.ts";
 import { hostPortsOf } from "./host-ports.ts";
 import { newNames, withReferencesRenamed } from "./planner.ts";
 import { reroutedBetween } from "./rerouting.ts";
+import { serviceDifference } from "./service-effects.ts";
 
 /** The facts outside the policy. Only an agent knows the optional facts. */
 export interface Surroundings {
@@ -22,6 +24,8 @@ export interface Surroundings {
   readonly gateways?: Gateways;
   /** Whether a client that may ping a network can ping its gateways. Default: true. */
   readonly pingsGateways?: boolean;
+  /** The cluster's services. Whether their routes need a rule depends on the networks and devices. */
+  readonly services?: Readonly<Record<"before" | "after", readonly ServiceTerms[]>>;
   /** Returns the enrolled devices that count in a state. */
   enrolledIn?(state: State): readonly AnyDevice[];
   outdatedFilesIn?(state: State): ChangeEffects["outdated_files"];
@@ -51,15 +55,26 @@ export function effects(present: State, after: State, surroundings: Surroundings
   const was = allowedIn(before);
   const is = allowedIn(after);
   const rerouted = gateways ? reroutedBetween(was.access, is.access, gateways) : [];
+  const byRules = differenceOf(was, is, limit, hostPortsOf(gateways, pingsGateways));
+  const { services = { before: [], after: [] } } = surroundings;
+  const byServices = serviceDifference(
+    { services: services.before, named: namedAt(before, was) },
+    { services: services.after, named: namedAt(after, is) },
+    limit,
+  );
   return {
     ...(rerouted.length > 0 && { rerouted }),
-    ...differenceOf(was, is, limit, hostPortsOf(gateways, pingsGateways)),
+    opens: [...byRules.opens, ...byServices.opens],
+    closes: [...byRules.closes, ...byServices.closes],
     broken: brokenRules(was.access, is.access, after),
     locked_out: lockedOut(before, after, surroundings),
     outdated_files: added(outdatedFilesIn?.(before), outdatedFilesIn?.(after)),
     refusing_gateways: [],
   };
 }
+
+const namedAt = (state: State, { access }: Allowed): Named =>
+  namedIn({ access, deviceRange: itemsOf(state, "range")[0]?.cidr, delegation: itemsOf(state, "delegation")[0] });
 
 function underNewNames(before: State, after: State): State {
   const names = new Map([

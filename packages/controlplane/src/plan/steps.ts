@@ -72,8 +72,11 @@ export function requestOf({ type, present, wanted }: Step): {
   const id = String((hasId ? present?.id : present?.settings.name) ?? name);
   if (wanted === undefined) return { id, body: undefined };
   if (!hasId) return { id, body: withExplicitRemovals(type, present?.settings, name === id ? rest : wanted) };
-  if (present === undefined) return { id, body: wanted };
-  const { role, ...changed } = changedFields(present.settings, wanted);
+  // A service's settings omit `follows_rules` if it is false, but a request's default is true.
+  const explicit = (settings: Settings) =>
+    type === "service" ? { ...settings, follows_rules: !!settings.follows_rules } : settings;
+  if (present === undefined) return { id, body: explicit(wanted) };
+  const { role, ...changed } = changedFields(explicit(present.settings), explicit(wanted));
   return { id, body: role === undefined ? changed : { ...changed, entry: { role } } };
 }
 

@@ -36,6 +36,7 @@ export interface PlanSource {
         Policy,
         | "devices"
         | "deviceRange"
+        | "delegation"
         | "deviceDefaults"
         | "issuedFileOf"
         | "failovers"

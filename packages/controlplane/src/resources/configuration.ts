@@ -29,8 +29,10 @@ export function withMembers(policy: State, { peers, services, access }: Members)
       .map((peer) => subjectOf("peer", { ...peer, role: peer.entry?.role ?? "none" })),
     ...services.map((service) => {
       const routes = service.routes.map(({ route_id: _, ...route }) => route);
+      // A record, and so the history, has this field only if it is true.
+      const follows_rules = service.follows_rules || undefined;
       const isBlocked = access?.requires_approval === true && service.approval === "missing";
-      return { ...subjectOf("service", { ...service, routes }), isBlocked };
+      return { ...subjectOf("service", { ...service, routes, follows_rules }), isBlocked };
     }),
     ...policy.subjects,
   ];

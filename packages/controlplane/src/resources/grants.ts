@@ -64,7 +64,11 @@ export function serviceGrants(before: Settings, after: Settings): boolean {
   const isCarried = ({ source_cidr, dest_cidr }: RouteInput) =>
     routesOf(before).some((old) => covers(old.source_cidr, source_cidr) && covers(old.dest_cidr, dest_cidr));
   const fields = ["target_peer_id", "requires_interface", "interface_parent", "desired_ipv4_cidr", "desired_ipv6_cidr"];
-  return fields.some((field) => after[field] && after[field] !== before[field]) || !routesOf(after).every(isCarried);
+  return (
+    fields.some((field) => after[field] && after[field] !== before[field]) ||
+    (before.follows_rules === true && after.follows_rules !== true) ||
+    !routesOf(after).every(isCarried)
+  );
 }
 
 /** Whether a peer opens its API or its dashboard. */

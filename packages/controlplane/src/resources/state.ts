@@ -40,6 +40,7 @@ const MEMBER_FIELDS = {
     "fully_transparent",
     "bandwidth_limit_mbps",
     "routes",
+    "follows_rules",
   ],
 };
 

@@ -145,6 +145,7 @@ export const approvalShape = exactly({
   target_peer_id: idOf("peer"),
   requires_interface: boolean,
   fully_transparent: boolean,
+  follows_rules: optional(boolean),
   desired_ipv4_cidr: optional(interfaceAddress(4)),
   desired_ipv6_cidr: optional(interfaceAddress(6)),
   routes: listOf(exactly({ route_id: integer(1), source_cidr: optional(cidr), dest_cidr: optional(cidr) }), 256),

@@ -18,6 +18,8 @@ export const REFUSAL_FAULTS = {
       `no access rule lets ${source} reach ${ports} of ${destination} from this host: arctic access allow --from ${from} --to ${to} --ports ${ports}`,
     at_exit: ({ source, destination, ports }: Ends & Facts<"ports">) =>
       `no access rule lets ${source} reach ${ports} of ${destination}`,
+    by_service: ({ source, destination, ports, service }: Ends & Facts<"ports" | "service">) =>
+      `no access rule lets ${source} reach ${ports} of ${destination}, and the service ${service} does not open it: add a rule, or for a device a route that names it`,
   },
   address_forbidden: {
     at_entry: ({ destination, kind }: Destination & Kind) =>

@@ -53,6 +53,8 @@ const createServiceShape = () =>
         desired_ipv6_cidr: optional(interfaceAddress(6)),
         interface_parent: optional(matching((name) => /^\w[\w.@-]{0,14}$/.test(name), "not an interface name")),
         fully_transparent: boolean,
+        /** If true, the rules decide about the service's connections between named networks and devices. */
+        follows_rules: optional(boolean),
         bandwidth_limit_mbps: integer(0),
         routes: listOf(routeShape(), LIMITS.routesPerService),
         created_at: instant,

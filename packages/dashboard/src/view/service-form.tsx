@@ -25,6 +25,7 @@ interface Draft {
   readonly ipv6: string;
   readonly parent: string;
   readonly isTransparent: boolean;
+  readonly followsRules: boolean;
   readonly limit: string;
 }
 
@@ -182,6 +183,11 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
             />
           </>
         )}
+        <Check
+          label="Between named networks, carry only what the rules allow"
+          isOn={draft.followsRules}
+          onChange={(followsRules) => change({ followsRules })}
+        />
         <Field label="Limit for each direction, in Mbit/s" problem={problemOf("bandwidth_limit_mbps")}>
           <input
             placeholder="no limit"
@@ -233,6 +239,7 @@ function draftFrom(service: Service | undefined, peers: readonly Peer[]): Draft 
     ipv6: service?.desired_ipv6_cidr ?? "",
     parent: service?.interface_parent ?? "",
     isTransparent: service?.fully_transparent ?? false,
+    followsRules: service?.follows_rules ?? true,
     limit: service === undefined || service.bandwidth_limit_mbps === 0 ? "" : String(service.bandwidth_limit_mbps),
   };
 }
@@ -261,6 +268,8 @@ function bodyFrom(draft: Draft, service?: Service) {
     })),
     requires_interface: draft.hasInterface,
     fully_transparent: draft.isTransparent,
+    // A 0.8 source peer refuses the field, so send it only if it changes.
+    ...(draft.followsRules !== (service?.follows_rules ?? true) && { follows_rules: draft.followsRules }),
     bandwidth_limit_mbps: draft.limit.trim() || 0,
     ...given("desired_ipv4_cidr", ipv4, service?.desired_ipv4_cidr),
     ...given("desired_ipv6_cidr", ipv6, service?.desired_ipv6_cidr),

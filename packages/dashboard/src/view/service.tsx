@@ -50,6 +50,7 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
               latest?.probed_at &&
                 `${Math.max(0, Math.round((Date.now() - Date.parse(latest.probed_at)) / 1000))} s ago`,
             ],
+            ["Open without a rule", service.opens.join("; ") || "nothing"],
             ["Servers see", service.fully_transparent ? "the client's address" : "the address of the target peer"],
             ["Connections", pegasus && `${pegasus.flows_open} open, ${pegasus.flows_total} since the start`],
             [

@@ -147,6 +147,14 @@ test("a line beyond the limit ends the connection", async () => {
   expect(await raw("x".repeat(MAX_LINE_BYTES + 1))).toBe("");
 });
 
+test("the client refuses a request beyond the limit with a reason, and keeps its connection", async () => {
+  const client = await connectDataplane(path);
+  const huge = plan([{ ...routed("entry"), name: "x".repeat(MAX_LINE_BYTES) }]);
+  await expect(client.apply(huge)).rejects.toThrow(/apply has \d+ bytes, but the data plane reads at most/);
+  await client.ping();
+  client.close();
+});
+
 test("requests may arrive in parts or together", async () => {
   const socket = connect(path);
   const lines: string[] = [];

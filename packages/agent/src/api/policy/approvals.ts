@@ -11,7 +11,7 @@ import {
 } from "@arctic/controlplane/agent";
 import type { ServiceId } from "@arctic/core";
 import { rfc3339FromMs } from "@arctic/core";
-import { APPROVALS_REQUIRED, type Approval } from "@arctic/core/access";
+import { APPROVALS_REQUIRED, type Approval, isFollower, levelOf } from "@arctic/core/access";
 import { delegatedGroups } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, type Signing } from "../access/enact.ts";
@@ -62,14 +62,24 @@ function approve(call: Signing, id: ServiceId, grant: Grant): void {
   if (before === "ended") throw new Refusal("NOT_FOUND", `an operator has ended the service ${id}: create a new one`);
   if (before !== undefined && (grant.source_peer_id ?? before.source_peer_id) !== before.source_peer_id)
     throw new Refusal("CONFLICT", `the id ${id} belongs to a service of ${before.source_peer_id}`);
-  const after = granted(before, grant);
+  const after = granted(before, { ...grant, follows_rules: isBoundToRules(call.peer(), id, grant) || undefined });
   if (after !== undefined && needsWrite(call.peer(), `approval:${id}`, before, after))
     enact(call, `approval:${id}`, after);
 }
 
+/** A first approval takes the setting from the service. A 0.8 agent cannot read an approval that has it. */
+function isBoundToRules(peer: LocalPeer, id: ServiceId, grant: Grant): boolean {
+  const before = peer.policy.approvalOf(id);
+  const record = liveServices(peer).find((one) => one.id === id);
+  const standing = typeof before === "object" ? before : record && bodyOf(record);
+  const bodies = peer.otherMembers().flatMap(({ peerId }) => peer.bodyOf(peerId) ?? []);
+  const isReadByAll = bodies.every((body) => isFollower(body) || levelOf(body) >= 2);
+  return isReadByAll && (grant.follows_rules ?? (standing === undefined || standing.follows_rules === true));
+}
+
 /** Applies a grant to an approval. Returns `undefined` if the service has no approval and the grant is only partial. */
 function granted(before: Approval | undefined, grant: Grant): Approval | undefined {
-  const { routes = before?.routes ?? [], changed_routes = [], ...settings } = grant;
+  const { routes = before?.routes ?? [], changed_routes = [], follows_rules, ...settings } = grant;
   const given = Object.entries(settings).filter(([, value]) => value !== undefined);
   const changedIds = new Set(changed_routes.map(({ route_id }) => route_id));
   const after: Partial<Approval> = {
@@ -77,6 +87,7 @@ function granted(before: Approval | undefined, grant: Grant): Approval | undefin
     fully_transparent: false,
     ...before,
     ...Object.fromEntries(given.map(([key, value]) => [key, value ?? undefined])),
+    follows_rules,
     routes: [...routes.filter(({ route_id }) => !changedIds.has(route_id)), ...changed_routes].filter(
       ({ source_cidr, dest_cidr }) => (source_cidr ?? dest_cidr) !== undefined,
     ),

@@ -7,8 +7,11 @@ import {
   isApproved,
   jsonFromBody,
   liveServices,
+  namedIn,
+  openedBy,
   Refusal,
   type ServiceRecord,
+  serviceTermsOf,
 } from "@arctic/controlplane/agent";
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -23,6 +26,7 @@ export const serviceHandlers: Pick<
   | "listServices"
   | "getService"
   | "createService"
+  | "checkService"
   | "updateService"
   | "deleteService"
   | "listRoutes"
@@ -45,6 +49,12 @@ export const serviceHandlers: Pick<
     if (source === call.peer().identity.peerId) return reply(createService(call, call.peer()));
     requireMember(call.peer(), source, "source_peer_id");
     return relayTo(source);
+  },
+  checkService: ({ peer, body }) => {
+    const { name = "", source_peer_id = peer().identity.peerId, target_peer_id, routes = [] } = body;
+    const { follows_rules = true, requires_interface = false } = body;
+    const terms = { name, source_peer_id, target_peer_id, follows_rules, requires_interface, routes };
+    return reply({ opens: openedBy(terms, namedIn(peer().policy)) });
   },
   updateService: (call) =>
     onOwner(call, (peer, body) => {
@@ -150,6 +160,7 @@ function merged(current: ServiceBody, change: UpdateService): ServiceBody {
     transport_type: change.transport_type ?? current.transport_type,
     requires_interface: change.requires_interface ?? current.requires_interface,
     fully_transparent: change.fully_transparent ?? current.fully_transparent,
+    follows_rules: (change.follows_rules ?? current.follows_rules) || undefined,
     bandwidth_limit_mbps: change.bandwidth_limit_mbps ?? current.bandwidth_limit_mbps,
     ...(ipv4 === undefined ? {} : { desired_ipv4_cidr: ipv4 ?? undefined }),
     ...(ipv6 === undefined ? {} : { desired_ipv6_cidr: ipv6 ?? undefined }),
@@ -238,6 +249,7 @@ function isWanted(service: Service, query: Filter): boolean {
 
 export function serviceFrom(peer: LocalPeer, record: ServiceRecord, stateOf = serviceStates(peer)): Service {
   const body = bodyOf(record);
+  const terms = serviceTermsOf(peer.policy, record);
   return {
     id: record.id as ServiceId,
     name: body.name,
@@ -249,6 +261,8 @@ export function serviceFrom(peer: LocalPeer, record: ServiceRecord, stateOf = se
     ...(body.desired_ipv6_cidr === undefined ? {} : { desired_ipv6_cidr: body.desired_ipv6_cidr }),
     ...(body.interface_parent === undefined ? {} : { interface_parent: body.interface_parent }),
     fully_transparent: body.fully_transparent,
+    follows_rules: terms.follows_rules,
+    opens: openedBy(terms, namedIn(peer.policy)),
     bandwidth_limit_mbps: body.bandwidth_limit_mbps,
     routes: body.routes.map(routeFrom),
     created_at: body.created_at,

@@ -1,4 +1,5 @@
 import * as Flags from "@oclif/core/flags";
+import { sayRouteEffects } from "../../access/preview.ts";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickService } from "../../session/pick.ts";
@@ -26,6 +27,7 @@ export default class RoutesAdd extends ClusterCommand {
     });
     const { client } = await this.connect(flags);
     const service = pickService(await client.allServices(), flags.service);
+    await sayRouteEffects(client, service, [...service.routes, route]);
     const added = await client.addRoutes(service.id, { routes: [route] });
     this.print(flags, added, () => `Added route ${added.route_ids.join(", ")} to ${service.name}.`);
   }

@@ -1,4 +1,5 @@
 import * as Flags from "@oclif/core/flags";
+import { sayRouteEffects } from "../../access/preview.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
@@ -17,6 +18,11 @@ export default class RoutesDelete extends ClusterCommand {
     const { client } = await this.connect(flags);
     const service = pickService(await client.allServices(), flags.service);
     const { route_id } = pickRoute(service, flags.route);
+    await sayRouteEffects(
+      client,
+      service,
+      service.routes.filter((one) => one.route_id !== route_id),
+    );
     await confirm(`Delete route ${route_id} of ${service.name}?`, flags);
     await client.ifMatch(service.etag).deleteRoute(service.id, route_id);
     this.print(flags, { deleted: route_id }, () => `Deleted route ${route_id} of ${service.name}.`);

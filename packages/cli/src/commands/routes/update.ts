@@ -1,4 +1,5 @@
 import * as Flags from "@oclif/core/flags";
+import { sayRouteEffects } from "../../access/preview.ts";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
@@ -23,16 +24,18 @@ export default class RoutesUpdate extends ClusterCommand {
     const { client } = await this.connect(flags);
     const service = pickService(await client.allServices(), flags.service);
     const old = pickRoute(service, flags.route);
-    const route = await client.ifMatch(service.etag).updateRoute(
-      service.id,
-      old.route_id,
-      routeFrom({
-        priority: flags.priority ?? old.priority,
-        weight: flags.weight ?? old.weight,
-        source_cidr: changed(old.source_cidr, flags["source-cidr"]),
-        dest_cidr: changed(old.dest_cidr, flags["dest-cidr"]),
-      }),
+    const wanted = routeFrom({
+      priority: flags.priority ?? old.priority,
+      weight: flags.weight ?? old.weight,
+      source_cidr: changed(old.source_cidr, flags["source-cidr"]),
+      dest_cidr: changed(old.dest_cidr, flags["dest-cidr"]),
+    });
+    await sayRouteEffects(
+      client,
+      service,
+      service.routes.map((one) => (one === old ? wanted : one)),
     );
+    const route = await client.ifMatch(service.etag).updateRoute(service.id, old.route_id, wanted);
     this.print(flags, route, () => routesTable([route]));
   }
 }

@@ -60,6 +60,7 @@ function termsTable(services: readonly Service[], names: NameById): string {
       { head: "target", cell: ({ target_peer_id }) => names.get(target_peer_id) ?? target_peer_id },
       { head: "own address", cell: addressOf },
       { head: "transparent", cell: ({ fully_transparent }) => (fully_transparent ? "yes" : "") },
+      { head: "ports", cell: ({ follows_rules }) => (follows_rules ? "by the rules" : "all") },
       {
         head: "routes",
         cell: ({ routes }) => routes.map((one) => `${one.source_cidr ?? "any"} → ${one.dest_cidr ?? "any"}`).join(", "),

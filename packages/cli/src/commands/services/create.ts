@@ -1,5 +1,6 @@
 import type { Peer, Service } from "@arctic/client";
 import * as Flags from "@oclif/core/flags";
+import { dryRunFlags, sayServiceEffects } from "../../access/preview.ts";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
 import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";
 import { usageFailure } from "../../host/failure.ts";
@@ -34,6 +35,7 @@ export default class ServicesCreate extends ClusterCommand {
     }),
     ...routeFlags,
     ...serviceFlags,
+    ...dryRunFlags,
   };
 
   async run(): Promise<void> {
@@ -58,13 +60,21 @@ export default class ServicesCreate extends ClusterCommand {
     const client = fields.name === undefined ? session.client.ifNew() : session.client;
     const target = pickPeer(peers, flags["target-peer"]);
     const services = await client.allServices();
-    const service = await client.createService({
+    const request = {
       ...fields,
       name: fields.name ?? freeName(`to-${target.name}`, services),
       routes,
       target_peer_id: target.id,
       source_peer_id: source.id,
-    });
+    };
+    if (flags["dry-run"]) {
+      const effects = sayServiceEffects(undefined, await session.client.checkService(request));
+      return this.print(flags, effects, () => "Nothing was changed.");
+    }
+    const service = await client.createService(request);
+    sayServiceEffects(undefined, service);
+    if (service.follows_rules && service.opens.length === 0 && hasRoute && outputFormat(flags) === "table")
+      say("Note: this route joins named networks, so the service carries only what the rules allow.");
     warnOfNamesakes("service", service, services);
     this.print(flags, service, () => serviceText(service, namesOf(peers)));
     if (hasRoute && outputFormat(flags) === "table")

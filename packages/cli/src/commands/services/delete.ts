@@ -1,4 +1,5 @@
 import * as Args from "@oclif/core/args";
+import { dryRunFlags, sayServiceEffects } from "../../access/preview.ts";
 import { confirm } from "../../host/prompt.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickService } from "../../session/pick.ts";
@@ -13,10 +14,14 @@ export default class ServicesDelete extends ClusterCommand {
     service: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the service." }),
   };
 
+  static override flags = dryRunFlags;
+
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ServicesDelete);
     const { client } = await this.connect(flags);
     const service = pickService(await client.allServices(), args.service);
+    const effects = sayServiceEffects(service, undefined);
+    if (flags["dry-run"]) return this.print(flags, effects, () => "Nothing was changed.");
     await confirm(`Delete the service ${service.name} (${service.id})?`, flags);
     await awaitRemoval(client.ifMatch(service.etag).deleteService(service.id));
     this.print(flags, { deleted: service.id }, () => `Deleted ${service.name} (${service.id}).`);

@@ -1,5 +1,6 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import { sayServiceEffects } from "../../access/preview.ts";
 import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -37,10 +38,9 @@ export default class ServicesUpdate extends ClusterCommand {
     const { client } = await this.connect(flags);
     const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
     const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
-    const service = await client.updateService(pickService(services, args.service).id, {
-      ...fields,
-      target_peer_id: target,
-    });
+    const before = pickService(services, args.service);
+    const service = await client.updateService(before.id, { ...fields, target_peer_id: target });
+    if (flags.name === undefined || Object.keys(fields).length > 1) sayServiceEffects(before, service);
     if (flags.name !== undefined) warnOfNamesakes("service", service, services);
     this.print(flags, service, () => serviceText(service, namesOf(peers)));
   }

@@ -15,6 +15,7 @@ import {
   RESOURCES,
   resourceOf,
   type Step,
+  type Surroundings,
   subjectAfter,
   subjectsIn,
   titleOf,
@@ -69,6 +70,7 @@ export function planAccess(
   observed: ObservedAccess | undefined,
   idOf: IdOf,
   isPruning: boolean,
+  services: Surroundings["services"] = { before: [], after: [] },
 ): AccessPlan {
   const present = observedState(observed);
   const { wanted, unlisted, skipped } = wantedBy(compose, present, observed, idOf, isPruning);
@@ -104,7 +106,9 @@ export function planAccess(
     skipped,
     unlisted,
     ...(conflict !== undefined && { conflict }),
-    ...(steps.length === 0 ? NO_EFFECTS : effects(present, after, { now: Date.now() })),
+    ...(steps.length + services.before.length + services.after.length === 0
+      ? NO_EFFECTS
+      : effects(present, after, { now: Date.now(), services })),
   };
 }
 

@@ -1,7 +1,7 @@
-import { PROTOCOLS } from "@arctic/core/match";
+import { PROTOCOLS, type Traffic } from "@arctic/core/match";
 import type { IpAddress } from "../../base/addresses/cidr.ts";
 import { forbiddenKindOf, isLoopback } from "../../base/addresses/forbidden-addresses.ts";
-import { decide, type Verdict } from "../../plan/contract/decide.ts";
+import { beyondLimits, decide, refused, type Verdict } from "../../plan/contract/decide.ts";
 import { atOtherSites, atThisSite, RouteTable } from "../../plan/contract/route-table.ts";
 import type { PegasusPlan, PegasusService } from "../contract.ts";
 import type { Flow } from "../flows/flow.ts";
@@ -50,7 +50,9 @@ export class EntryRoutes {
     if (isLoopback(opening.destination.address)) return "a process on this host connected to the capture port itself";
     if (port !== this.#options.capturePort) {
       const service = this.#servicesByPort.get(port);
-      return service === undefined ? "its service was removed" : [service];
+      if (service === undefined) return "its service was removed";
+      const refusal = beyondLimits(this.#table, service, flowOf(opening, opening.source.address));
+      return refusal === undefined ? [service] : refused(refusal).reason;
     }
     const verdict = this.#decide(opening, opening.source.address);
     if (verdict.type !== "carried") return verdict.leg?.refuse === undefined ? verdict.reason : [verdict.leg];
@@ -114,7 +116,11 @@ export class EntryRoutes {
     return hasReturnRoute ? mappingFtp(flow, atThisSite(this.#table, client), client) : refusingActiveFtp(flow);
   }
 
-  #decide({ destination: { address, port } }: Opening, source: IpAddress): Verdict {
-    return decide(this.#table, { source, destination: address, protocol: PROTOCOLS.tcp, port }, this.#host);
+  #decide(opening: Opening, source: IpAddress): Verdict {
+    return decide(this.#table, flowOf(opening, source), this.#host);
   }
+}
+
+function flowOf({ destination: { address, port } }: Opening, source: IpAddress): Traffic {
+  return { source, destination: address, protocol: PROTOCOLS.tcp, port };
 }

@@ -90,9 +90,17 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   const [first, ...others] = routes;
   if (first === undefined) return withinSite(table, flow, host) ?? missAtEntry(table, flow, own, host);
   const leg = first.service;
-  const refusal = refusalOf(leg) ?? (joinsNetworks(leg) ? faultAt(source, host) : undefined);
+  const refusal = refusalOf(leg) ?? (joinsNetworks(leg) ? faultAt(source, host) : beyondLimits(table, leg, flow));
   if (refusal !== undefined) return refused(refusal, leg);
-  return carried([leg, ...others.map(legOf)], first.route, table.mappingLegs.has(leg) ? seen : flow, rules);
+  const alternatives = others.map(legOf).filter((other) => beyondLimits(table, other, flow) === undefined);
+  return carried([leg, ...alternatives], first.route, table.mappingLegs.has(leg) ? seen : flow, rules);
+}
+
+/** Returns the fault if a service's routes or its interface take a flow that the service may not carry. */
+export function beyondLimits(table: RouteTable, leg: Leg, flow: Traffic): Refusal | undefined {
+  if (leg.isLimited !== true || table.carriesPort(leg, flow)) return undefined;
+  const { source, destination, ports } = suggestedRule(flow);
+  return fault("no_rule", { cause: "by_service", source, destination, ports, service: leg.name ?? leg.serviceId });
 }
 
 /** Whether a client of this site asks the resolver at its fixed address. */
@@ -185,6 +193,7 @@ function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, 
   }
   const refusal =
     refusalOf(leg) ??
+    beyondLimits(table, leg, flow) ??
     checkSource(table, flow, leg, host) ??
     checkDestination(table, flow, real, joinsNetworks(leg), host) ??
     (joinsNetworks(leg) ? checkNetwork(table, real.destination, host) : undefined);

@@ -22,6 +22,8 @@ export interface Leg extends RoutedService {
   readonly fullyTransparent: boolean;
   /** Bits per second that this host may send to the peer. 0 means no limit. */
   readonly limitBps: number;
+  /** Whether a service carries only the connections that the plan lists for it. */
+  readonly isLimited?: boolean;
   /** Set if a service has an interface of its own. */
   readonly interface?: {
     /** Entry only: the loopback port that receives the connections captured on this interface. */
@@ -51,6 +53,7 @@ export function legsOf({ services }: Pick<NetworkPlan, "services">, reports: Exi
       fullyTransparent: service.fully_transparent,
       limitBps: service.bandwidth_limit_mbps * 1_000_000,
       byRules: service.is_filtered === true,
+      ...(service.is_limited && { isLimited: true }),
       isOut: role === "entry" && (isLost || refuse !== undefined),
       roundTripMs: report?.roundTripMs ?? 0,
       ...(service.interface === undefined ? {} : { interface: { networks: networksOf(service.interface) } }),
@@ -65,16 +68,18 @@ export function legsOf({ services }: Pick<NetworkPlan, "services">, reports: Exi
  */
 export const joinsNetworks = (leg: Leg): boolean => leg.byRules === true;
 
-/** Returns the plan's rules. Rules that name the same address set share one array. With `opensHost`, returns the matches for the host itself. */
-export function rulesOf({ access }: Pick<NetworkPlan, "access">, opensHost?: true) {
-  const matches = access?.matches.filter(({ opens_host }) => opens_host === opensHost) ?? [];
-  if (matches.length === 0) return [];
+/** Returns the plan's matches. Matches that name the same address set share one array. */
+export function matchesOf(access: NetworkPlan["access"]) {
   const sets = access?.address_sets.map((set) => set.flatMap((text) => parseCidr(text) ?? [])) ?? [];
-  return matches.map(({ sources, destinations, ports, proxy }) => ({
-    sources: sets[sources] ?? [],
-    destinations: sets[destinations] ?? [],
-    ports: ports?.flatMap((text) => parsePorts(text) ?? []),
-    isProxied: proxy !== false,
+  return (access?.matches ?? []).map(({ sources, destinations, ports, proxy, opens_host, service_id }) => ({
+    /** `rules`, `host` for the host's own addresses, or the id of a service. */
+    purpose: service_id ?? (opens_host ? "host" : "rules"),
+    match: {
+      sources: sets[sources] ?? [],
+      destinations: sets[destinations] ?? [],
+      ports: ports?.flatMap((text) => parsePorts(text) ?? []),
+      isProxied: proxy !== false,
+    },
   }));
 }
 

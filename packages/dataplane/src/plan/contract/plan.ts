@@ -76,6 +76,8 @@ const planService = z.strictObject({
    * route without a destination matches this host's devices.
    */
   is_filtered: z.literal(true).optional(),
+  /** If present, the service refuses a connection unless one of the matches with its id in `access` has it. */
+  is_limited: z.literal(true).optional(),
   /** Present if the service must refuse its traffic: the human-readable reason. */
   refuse: z.string().optional(),
 });
@@ -130,6 +132,8 @@ const planAccess = z.strictObject({
       proxy: z.literal(false).optional(),
       /** If present, the match opens this host's own addresses among its destinations, for traffic that another match allows. */
       opens_host: z.literal(true).optional(),
+      /** If present, the match is not a rule, but what this service may carry. It has real and mapped addresses. */
+      service_id: serviceId.optional(),
       /** From this instant on, the data plane leaves the match out, even if no agent runs. */
       expires_at: z.iso.datetime().optional(),
     }),

@@ -12,7 +12,7 @@ import {
 } from "../../base/addresses/cidr.ts";
 import { Clients } from "./clients.ts";
 import type { ExitReports } from "./exit-report.ts";
-import { joinsNetworks, type Leg, legsOf, rulesOf } from "./legs.ts";
+import { joinsNetworks, type Leg, legsOf, matchesOf } from "./legs.ts";
 import {
   type Matcher,
   matcherOf,
@@ -102,13 +102,15 @@ export class RouteTable {
   #ownPrefixes: Prefixes | undefined;
   #capturesAt: ReturnType<typeof captureIndex> | undefined;
   #legsByKey: Map<string, { leg: Leg }[]> | undefined;
-  #rulesFor: ((traffic: Traffic) => AllowedMatch[]) | undefined;
+  readonly #matchesByPurpose: ReadonlyMap<string, readonly { readonly match: AllowedMatch }[]>;
+  readonly #indexByPurpose = new Map<string, (traffic: Traffic) => AllowedMatch[]>();
 
   constructor({ services, access, cannotMap = false, hasResolver = false }: RouteTableInput) {
     this.hasResolver = hasResolver;
     this.access = access;
-    this.rules = rulesOf({ access });
-    this.hostRules = rulesOf({ access }, true);
+    this.#matchesByPurpose = Map.groupBy(matchesOf(access), ({ purpose }) => purpose);
+    this.rules = this.matchesFor("rules");
+    this.hostRules = this.matchesFor("host");
     this.networks = (access?.networks ?? []).flatMap(({ cidr, as = "", twin_addresses: twins }) => {
       const real = parseCidr(cidr);
       return real === undefined ? [] : { real, seen: parseCidr(as) ?? real, twins };
@@ -184,7 +186,8 @@ export class RouteTable {
 
   /** Whether a leg's routes carry the protocol and port of a connection, given in mapped addresses. */
   carriesPort(leg: Leg, traffic: Traffic): boolean {
-    return portsOfRoutes(leg) === "all" || this.rulesFor(traffic).length > 0;
+    if (portsOfRoutes(leg) === "allowed") return this.rulesFor(traffic).length > 0;
+    return leg.isLimited !== true || this.#matching(leg.serviceId, traffic).length > 0;
   }
 
   /** Whether a route between named networks has these addresses, whatever its ports are. */
@@ -194,9 +197,18 @@ export class RouteTable {
 
   /** The rules that allow a connection, given in mapped addresses. */
   rulesFor(traffic: Traffic): AllowedMatch[] {
-    if (this.rules.length === 0) return [];
-    this.#rulesFor ??= ruleIndex(this.rules);
-    return this.#rulesFor(traffic);
+    return this.rules.length === 0 ? [] : this.#matching("rules", traffic);
+  }
+
+  /** @param purpose `rules`, `host`, or the id of a limited service */
+  matchesFor(purpose: string): AllowedMatch[] {
+    return this.#matchesByPurpose.get(purpose)?.map(({ match }) => match) ?? [];
+  }
+
+  #matching(purpose: string, traffic: Traffic): AllowedMatch[] {
+    const index = this.#indexByPurpose.get(purpose) ?? ruleIndex(this.matchesFor(purpose));
+    this.#indexByPurpose.set(purpose, index);
+    return index(traffic);
   }
 
   #narrow(routes: readonly RouteMatch<Leg>[], { source, destination }: Packet): RouteMatch<Leg>[] {

@@ -208,8 +208,14 @@ function rulesetFrom(
       ...table.networks.map(({ real }) => real),
     ],
     exitPolicy: withHostRules(table, inBothForms(table, config.exitPolicy), site),
-    access: plan.access !== undefined || table.legs.some(joinsNetworks) ? accessOf(table, site, tunnelled) : undefined,
+    access:
+      plan.access !== undefined || table.legs.some((leg) => joinsNetworks(leg) || leg.isLimited)
+        ? accessOf(table, site, tunnelled)
+        : undefined,
     ruleMarks: marksWhere(joinsNetworks),
+    limitedServices: [...liveEntries, ...carriedExits].flatMap(({ service: { service_id, role, is_limited }, mark }) =>
+      is_limited ? { mark, role, matches: table.matchesFor(service_id) } : [],
+    ),
     mapped: config.hasInnerNamespace ? table.mapped : [],
     mappingMarks: marksWhere((leg) => table.mappingLegs.has(leg)),
     deviceMapping: deviceMappingOf(table, site, config),

@@ -39,6 +39,12 @@ export interface Ruleset {
   readonly access: AccessRuleset | undefined;
   /** The marks of the legs that rules apply to. */
   readonly ruleMarks: readonly number[];
+  /** The services that carry only some of the connections that they take. */
+  readonly limitedServices: readonly {
+    readonly mark: number;
+    readonly role: "entry" | "exit";
+    readonly matches: readonly AllowedMatch[];
+  }[];
   readonly mapped: readonly OwnNetwork[];
   /** The marks of the legs that map this site's addresses. */
   readonly mappingMarks: readonly number[];

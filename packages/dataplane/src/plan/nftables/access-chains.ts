@@ -17,6 +17,7 @@ import {
   type NftSet,
   setOf,
 } from "./nft-objects.ts";
+import { limitChains } from "./service-limits.ts";
 
 /**
  * Applies the access rules to the packets on their routes. `to_server` and `to_client` set the mark's refuse bit unless
@@ -82,7 +83,8 @@ export const denyRest = ({ access }: Ruleset): string[] =>
 export const countDenial = ({ access }: Ruleset): string[] => (access === undefined ? [] : ["jump denied"]);
 
 /** Builds the sets, and the chains that other chains jump to. */
-export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet[]; chains: Chain[] } {
+export function accessParts(ruleset: Ruleset): { sets: NftSet[]; chains: Chain[] } {
+  const { access, denialLogGroup } = ruleset;
   const sets = new AddressSets();
   const { real = [], mapped = real } = access ?? {};
   const unproxied = (rules: readonly AllowedMatch[], direction: Direction) =>
@@ -152,6 +154,7 @@ export function accessParts({ access, denialLogGroup }: Ruleset): { sets: NftSet
       rules: [...addressIn("daddr", access.closed).map((match) => `${match} goto exit_denied`), "goto exit_allowed"],
     },
     ...ANSWER_CHAINS,
+    ...limitChains(ruleset, (matches, toward) => sets.conditionsOf(matches, toward === "server" ? TO_SERVER : TO_CLIENT)),
   ];
   return {
     sets: [

@@ -18,6 +18,7 @@ import {
   keyExpression,
   mapName,
 } from "./nft-objects.ts";
+import { checkService } from "./service-limits.ts";
 import { FROM_PEER } from "./tunnel-chains.ts";
 import { ACCEPT_ANSWERS } from "./udp-answers.ts";
 
@@ -63,6 +64,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
     {
       name: "exit_allowed",
       rules: [
+        ...checkService(ruleset, "exit"),
         ...REMEMBER_TUNNELLED,
         "ct mark @masqueraded goto exit_masqueraded",
         // All other packets keep their source, even if untracked, so the source must not be in this exit's own

@@ -24,6 +24,7 @@ import {
   tproxyRules,
   untrackedRules,
 } from "./pegasus-chains.ts";
+import { checkService } from "./service-limits.ts";
 import { FROM_PEER, tagRules, tunnelChains, tunnelLinks, VXLAN_LINKS } from "./tunnel-chains.ts";
 import { answerChains, FOLLOW_ANSWER, RETURN_ANSWERS } from "./udp-answers.ts";
 
@@ -56,7 +57,7 @@ export function chains(ruleset: Ruleset): Chain[] {
     ...ENDPOINT_CHAINS,
     ...ruleset.serviceLinks.map((capture) => ({
       name: `service_${capture.serviceIndex}`,
-      rules: serviceLinkRules(capture.mark, capture.capturePort, ruleset),
+      rules: serviceLinkRules(capture.mark, capture.capturePort, ruleset, checkService(ruleset, "entry")),
     })),
     ...exitChains(ruleset),
     ...deviceMappingChains(ruleset),
@@ -76,6 +77,7 @@ function entryChains(ruleset: Ruleset): Chain[] {
       name: "captured",
       rules: [
         `meta mark & ${markText(REFUSE_ROLE)} != 0 goto refused`,
+        ...checkService(ruleset, "entry").map((rule) => `meta l4proto tcp ${rule}`),
         "meta l4proto tcp jump enter_unproxied",
         "meta l4proto tcp goto to_pegasus",
         "goto to_tunnel",
@@ -85,6 +87,7 @@ function entryChains(ruleset: Ruleset): Chain[] {
       name: "to_tunnel",
       rules: [
         ...(ruleset.sharedMarks.length === 0 ? [] : [`meta mark & ${markText(PEER_MASK)} == 0 jump shared`]),
+        ...checkService(ruleset, "entry"),
         "meta mark @without_tunnel reject with icmpx type host-unreachable",
         "ct mark set meta mark goto choose_carrier",
       ],
@@ -224,6 +227,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       rules: [
         ...tunnelLinks(ruleset).map((link) => `oifname ${link} drop`),
         ...checkFlow(ruleset, "from_tunnel"),
+        ...checkService(ruleset, "entry", "client"),
         "ct direction . ct mark @counted",
       ],
     },
@@ -232,6 +236,7 @@ function afterRouting(ruleset: Ruleset): Chain[] {
       rules: [
         `meta mark & ${markText(PEER_MASK)} == 0 drop`,
         ...checkFlow(ruleset, "to_tunnel"),
+        ...checkService(ruleset, "exit", "client"),
         // Clamp the MSS, except with TCP-AO, which also signs the options.
         "tcp flags & syn == syn tcp option 29 missing tcp option maxseg size set rt mtu",
         "ct direction . meta mark @counted",

@@ -119,11 +119,15 @@ export const RETURN_TO_PEGASUS: readonly string[] = [
   `ct direction reply ct mark ${markText(OWN_SERVER_MARK)} meta mark set ${markText(TPROXY_MARK)}`,
 ];
 
-/** Captures everything that a service's own interface forwards. */
-export function serviceLinkRules(mark: number, port: number, capture: Capture): string[] {
+/**
+ * Captures everything that a service's own interface forwards.
+ * @param checks the rules that refuse a marked packet if its service may not carry it
+ */
+export function serviceLinkRules(mark: number, port: number, capture: Capture, checks: readonly string[]): string[] {
   const taken =
     (mark & REFUSE_ROLE) === 0
       ? [
+          ...checks.map((rule) => `meta l4proto tcp meta mark set ${markText(mark)} ${rule}`),
           `meta l4proto tcp meta mark set ${markText(mark)} jump enter_unproxied`,
           ...tproxyRules(port, capture),
           `meta mark set ${markText(mark)} goto to_tunnel`,

@@ -12,7 +12,13 @@ export const LINKS = [link("lan0", ["10.1.0.1/24"]), link("wan0", ["203.0.113.2/
 
 export const ip = (text: string) => parseAddress(text) ?? expect.fail(`${text} is no address`);
 
-export const leg = (id: string, role: "entry" | "exit", from: string, to: string, more: Partial<PlanService> = {}) =>
+export const leg = (
+  id: string,
+  role: "entry" | "exit",
+  from: string | undefined,
+  to: string,
+  more: Partial<PlanService> = {},
+) =>
   service(id, role, {
     peer_id: PEER_B,
     is_filtered: true,
@@ -25,8 +31,9 @@ export const leg = (id: string, role: "entry" | "exit", from: string, to: string
 export function gatewayPlan(network: PlanAccess["networks"][number], more: Partial<PlanAccess> = {}): NetworkPlan {
   const own = network.as ?? network.cidr;
   const ports = ["tcp/443", "udp/5060"];
-  return plan([leg(OUT, "entry", own, "10.2.0.0/24"), leg(IN, "exit", "10.2.0.0/24", own)], {
+  return plan([leg(OUT, "entry", undefined, "10.2.0.0/24"), leg(IN, "exit", undefined, own)], {
     access: {
+      clients: { own: [own], by_peer: { [PEER_B]: ["10.2.0.0/24"] } },
       address_sets: [[own], ["10.2.0.0/24"]],
       matches: [
         { sources: 0, destinations: 1, ports },

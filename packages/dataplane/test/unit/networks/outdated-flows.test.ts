@@ -106,7 +106,7 @@ test("if the client's gateway stops answering, an exit forgets only the flows wh
     { sources: 0, destinations: 1 },
   ];
   const plan = gatewayPlan({ cidr: "10.1.0.0/24" }, { matches });
-  const toTwin = leg(`${OUT.slice(0, -1)}C`, "entry", "10.1.0.0/24", "10.2.0.0/24", {
+  const toTwin = leg(`${OUT.slice(0, -1)}C`, "entry", undefined, "10.2.0.0/24", {
     peer_id: "peer_01EX5ZZKBKACTAV9WEVGCRXSSD",
   });
   const silent = { peerId: PEER_B, isAnswering: false, roundTripMs: 0, lostServiceIds: [] };

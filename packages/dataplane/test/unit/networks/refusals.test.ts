@@ -69,6 +69,10 @@ const CASES: Record<string, [verdict: Verdict, start: string]> = {
     atEntry(GATEWAY, "10.1.0.7", "10.2.0.9", { port: 22 }),
     "refused: no access rule lets 10.1.0.7 reach tcp/22 of 10.2.0.9 from this host",
   ],
+  "no_rule by_service": [
+    atEntry({ ...GATEWAY, services: [{ ...WIDE_SERVICE, role: "entry", is_limited: true }] }, "10.1.0.7", "10.2.0.9"),
+    "refused: no access rule lets 10.1.0.7 reach tcp/443 of 10.2.0.9, and the service",
+  ],
   "no_rule at_exit": [
     atExit(GATEWAY, "10.2.0.9", "10.1.0.7", { port: 22 }),
     "refused: no access rule lets 10.2.0.9 reach tcp/22 of 10.1.0.7",

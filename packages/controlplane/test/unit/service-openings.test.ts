@@ -1,0 +1,83 @@
+import type { PeerId } from "@arctic/core";
+import { Access, type Network, networksOfDevice, type Rule } from "@arctic/core/access";
+import { isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
+import { expect, test } from "vitest";
+import { serviceMatches } from "../../src/host-plan/service-matches.ts";
+import { openedBy, serviceDifference } from "../../src/plan/service-effects.ts";
+import { namedIn, type ServiceTerms } from "../../src/records/service-openings.ts";
+
+const HQ = "peer_01ARZ3NDEKTSV4RRFFQ69G5FAV" as PeerId;
+const NORTH = "peer_01BX5ZZKBKACTAV9WEVGEMMVRZ" as PeerId;
+const lan = { groups: [], masquerade: false };
+const OFFICE: Network = { ...lan, name: "office", cidr: "10.1.0.0/24", peer_ids: [HQ] };
+const LAB: Network = { ...lan, name: "lab", cidr: "10.9.1.0/24", peer_ids: [NORTH] };
+const VISITOR = networksOfDevice({ name: "visitor", peer_id: HQ, address: "10.213.0.9", groups: [] });
+
+const named = (networks: Network[], rules: Rule[] = []) =>
+  namedIn({ access: new Access([...networks, ...VISITOR], rules), deviceRange: "10.213.0.0/16" });
+
+const service = (more: Partial<ServiceTerms> = {}): ServiceTerms => ({
+  name: "wide",
+  source_peer_id: HQ,
+  target_peer_id: NORTH,
+  follows_rules: true,
+  requires_interface: false,
+  routes: [{ dest_cidr: "10.9.0.0/16" }],
+  ...more,
+});
+
+/** Returns the ports that the service carries between two addresses. */
+function portsOf(terms: ServiceTerms, names: ReturnType<typeof named>, source: string, destination: string): string {
+  const has = (cidrs: readonly string[], address: string) =>
+    cidrs.some((cidr) => isInCidr(parseCidr(cidr) as never, parseAddress(address) as never));
+  const matches = serviceMatches(terms, names);
+  if (matches === undefined) return "all";
+  const found = matches.filter(({ sources, destinations }) => has(sources, source) && has(destinations, destination));
+  return found.some(({ ports }) => ports === undefined) ? "all" : found.flatMap(({ ports }) => ports).join();
+}
+
+test("between named networks, a service carries what the rules allow, and otherwise everything", () => {
+  const names = named([OFFICE, LAB], [{ name: "web", from: ["office"], to: ["lab"], ports: ["tcp/443"] }]);
+  expect(portsOf(service(), names, "10.1.0.5", "10.9.1.5")).toBe("tcp/443");
+  expect(portsOf(service(), names, "10.1.0.5", "10.9.2.5")).toBe("all");
+  expect(portsOf(service(), names, "10.7.0.5", "10.9.1.5")).toBe("all");
+  expect(portsOf(service({ follows_rules: false }), names, "10.1.0.5", "10.9.1.5")).toBe("all");
+  expect(openedBy(service(), names)).toEqual([
+    "office (10.1.0.0/24) → the rest of 10.9.0.0/16: all ports, by the service wide",
+    "any unnamed address → lab (10.9.1.0/24): all ports, by the service wide",
+    "any unnamed address → the rest of 10.9.0.0/16: all ports, by the service wide",
+  ]);
+});
+
+test.each([
+  [{ routes: [{ dest_cidr: "10.9.0.0/16" }] }, ""],
+  [{ routes: [{ source_cidr: "10.0.0.0/8" }] }, ""],
+  [{ routes: [], requires_interface: true }, ""],
+  [{ routes: [{ source_cidr: "10.213.0.0/16" }] }, "all"],
+  [{ routes: [{ source_cidr: "10.213.0.9/32", dest_cidr: "10.9.0.0/16" }] }, "all"],
+])("a service covers a device only if a route names it: %j", (more, ports) => {
+  for (const follows_rules of [true, false]) {
+    const terms = service({ ...more, follows_rules });
+    expect(portsOf(terms, named([OFFICE]), "10.213.0.9", "10.9.2.5")).toBe(ports);
+    expect(openedBy(terms, named([OFFICE])).some((line) => line.startsWith("visitor"))).toBe(ports === "all");
+  }
+});
+
+test("a mapped LAN does not get the rules of another site with its real addresses", () => {
+  const twin = { ...OFFICE, name: "twin", as: "10.200.0.0/24" };
+  const far = { ...OFFICE, peer_ids: ["peer_01CX5ZZKBKACTAV9WEVGEMMVRZ" as PeerId] };
+  const allowing = (from: string) => named([far, twin, LAB], [{ name: "web", from: [from], to: ["lab"] }]);
+  expect(portsOf(service(), allowing("office"), "10.1.0.5", "10.9.1.5")).toBe("");
+  for (const source of ["10.1.0.5", "10.200.0.5"])
+    expect(portsOf(service(), allowing("twin"), source, "10.9.1.5")).toBe("all");
+});
+
+test("deleting a network lists what a service then opens", () => {
+  const [before, after] = [[OFFICE, LAB], [OFFICE]].map((networks) => ({
+    services: [service()],
+    named: named(networks),
+  }));
+  const opens = ["office (10.1.0.0/24) → lab (10.9.1.0/24): all ports, by the service wide"];
+  expect(serviceDifference(before as never, after as never)).toEqual({ opens, closes: [] });
+  expect(serviceDifference(after as never, before as never)).toEqual({ opens: [], closes: opens });
+});
