@@ -82,7 +82,7 @@ async function connect({ world, arctic }: Sites, name: string, site: number, hos
   await world.inside("wan", "sh", "-c", cable);
   await world.inside(name, "sh", "-c", `ip link set wan0 up && ip address add 10.70.0.${host}/24 dev wan0`);
   const issued = `${world.folder}/${name}.conf`;
-  const flags = ["--peer", `site${site}`, "--group", "staff", "--endpoint", `10.70.0.${site}`, "--out", issued];
+  const flags = ["--peer", `site${site}`, "--group", "staff", "--out", issued];
   await arctic("devices", "add", name, ...flags);
   // With a resolver in the file, wg-quick would change the resolver of this machine.
   const text = readFileSync(issued, "utf8")

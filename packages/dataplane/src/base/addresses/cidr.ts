@@ -5,6 +5,7 @@
 
 import { type Cidr, type IpAddress, isIpv4Mapped, maskAddress, networkOf, parseAnyAddress } from "@arctic/core/cidr";
 import { memoized } from "@arctic/core/internal/base";
+import { overlaps } from "@arctic/core/match";
 
 export {
   type Cidr,
@@ -67,6 +68,22 @@ export function outermost(networks: readonly Cidr[]): Cidr[] {
   return [...distinct.values()].filter(
     (one) => prefixes.longestAround({ ...one, prefix: one.prefix - 1 }) === undefined,
   );
+}
+
+/** Returns a test for whether a network has an address in common with any of these. A test takes logarithmic time. */
+export function overlapTest(networks: readonly Cidr[]): (network: Cidr) => boolean {
+  const compare = (a: Cidr, b: Cidr): number => a.family - b.family || Math.sign(Number(a.network - b.network));
+  const sorted = outermost(networks).sort(compare);
+  return (network) => {
+    let low = 0;
+    let high = sorted.length;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (compare(sorted[middle] as Cidr, network) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return sorted.slice(Math.max(0, low - 1), low + 1).some((neighbour) => overlaps(neighbour, network));
+  };
 }
 
 /** A set of networks that supports longest-prefix matching. */

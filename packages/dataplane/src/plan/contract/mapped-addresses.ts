@@ -48,8 +48,15 @@ export function policyWithinSite(table: RouteTable, policy: ExitPolicy): ExitPol
  * Returns the rules for packets that carry this site's real addresses. If nothing is mapped, returns the table's own
  * list.
  */
-export function realRules({ mapped, networks, rules }: RouteTable): readonly AllowedMatch[] {
-  if (mapped.length === 0) return rules;
+export function realRules(table: RouteTable): readonly AllowedMatch[] {
+  const rules = realRulesByTable.get(table) ?? (table.mapped.length === 0 ? table.rules : translatedRules(table));
+  realRulesByTable.set(table, rules);
+  return rules;
+}
+
+const realRulesByTable = new WeakMap<RouteTable, readonly AllowedMatch[]>();
+
+function translatedRules({ mapped, networks, rules }: RouteTable): AllowedMatch[] {
   const reals = mapped.map(({ real }) => real);
   const own = (list: readonly Cidr[]): Cidr[] =>
     mapped.flatMap(({ real, seen }) => partsIn(seen, list).map((part) => moved(part, seen, real)));
@@ -65,7 +72,9 @@ export function realRules({ mapped, networks, rules }: RouteTable): readonly All
     const lookalikes = reals.flatMap((real) => partsIn(real, sources));
     // A network's other gateway sends this site's clients here with their mapped addresses.
     const throughTwin = mapped.flatMap(({ seen, twins }) => (twins === undefined ? [] : partsIn(seen, sources)));
-    const ownServers = networks.flatMap(({ real }) => partsIn(real, here.get(destinations) ?? []));
+    const ownServers = (throughTwin.length === 0 ? [] : networks).flatMap(({ real }) =>
+      partsIn(real, here.get(destinations) ?? []),
+    );
     return [
       { ...rule, sources: outermost(throughTwin), destinations: outermost(ownServers) },
       { ...rule, sources: here.get(sources) ?? [], destinations: here.get(destinations) ?? [] },

@@ -6,6 +6,7 @@ import {
   type IpAddress,
   isInCidr,
   moved,
+  overlapTest,
   Prefixes,
   parseCidr,
   single,
@@ -99,7 +100,8 @@ export class RouteTable {
   readonly #routesByKey = new Map<string, RankedRoute<Leg>[]>();
   readonly #matcherByKey = new Map<string, Matcher<Leg>>();
   #devicePrefixes: Prefixes | undefined;
-  #ownPrefixes: Prefixes | undefined;
+  #overlapsOwn: ((network: Cidr) => boolean) | undefined;
+  readonly #ownByList = new WeakMap<readonly Cidr[], readonly Cidr[]>();
   #capturesAt: ReturnType<typeof captureIndex> | undefined;
   #legsByKey: Map<string, { leg: Leg }[]> | undefined;
   readonly #matchesByPurpose: ReadonlyMap<string, readonly { readonly match: AllowedMatch }[]>;
@@ -156,8 +158,14 @@ export class RouteTable {
 
   /** Whether a real address belongs to one of this host's networks or devices. */
   isOwn(address: IpAddress): boolean {
-    this.#ownPrefixes ??= new Prefixes(this.networks.map(({ real }) => real));
-    return this.#ownPrefixes.longestAround(single(address)) !== undefined;
+    return this.#hasOwnAddress(single(address));
+  }
+
+  /** Returns those of the networks that have real addresses of this host's networks or devices. Equal lists give one array. */
+  ownAmong(networks: readonly Cidr[]): readonly Cidr[] {
+    const own = this.#ownByList.get(networks) ?? networks.filter((one) => this.#hasOwnAddress(one));
+    this.#ownByList.set(networks, own);
+    return own;
   }
 
   /** Whether the host hands a packet to the data plane for the sake of the rules. */
@@ -209,6 +217,11 @@ export class RouteTable {
     const index = this.#indexByPurpose.get(purpose) ?? ruleIndex(this.matchesFor(purpose));
     this.#indexByPurpose.set(purpose, index);
     return index(traffic);
+  }
+
+  #hasOwnAddress(network: Cidr): boolean {
+    this.#overlapsOwn ??= overlapTest(this.networks.map(({ real }) => real));
+    return this.#overlapsOwn(network);
   }
 
   #narrow(routes: readonly RouteMatch<Leg>[], { source, destination }: Packet): RouteMatch<Leg>[] {

@@ -1,5 +1,4 @@
-import { overlaps } from "@arctic/core/match";
-import { type Cidr, type IpAddress, outermost, parseCidr, single } from "../../../base/addresses/cidr.ts";
+import { type Cidr, type IpAddress, parseCidr, single } from "../../../base/addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../../../base/addresses/forbidden-addresses.ts";
 import type { SiteReport } from "../../contract/gateway-report.ts";
 import { partsIn, policyWithinSite, realRules, withHostRules } from "../../contract/mapped-addresses.ts";
@@ -154,8 +153,7 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
 
 /** The rules with a source at this site. The host's own packets to devices may also have mapped sources. */
 function rulesWithinSite(table: RouteTable, hasInternet: boolean): AllowedMatch[] {
-  const own = outermost(table.networks.map(({ real }) => real));
-  const isHere = (side: readonly Cidr[]) => side.some((one) => own.some((network) => overlaps(network, one)));
+  const isHere = (side: readonly Cidr[]) => table.ownAmong(side).length > 0;
   const real = realRules(table).filter(
     ({ sources, destinations }) => isHere(sources) && (hasInternet || isHere(destinations)),
   );

@@ -1,4 +1,4 @@
-import { type Match, overlaps, PROTOCOLS } from "@arctic/core/match";
+import { type Match, PROTOCOLS } from "@arctic/core/match";
 import { everything } from "../../../base/addresses/cidr.ts";
 import { realRules } from "../../contract/mapped-addresses.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
@@ -45,8 +45,7 @@ function datagramRules(table: RouteTable): Match[] {
   return realRules(table).flatMap((rule) => {
     const ports = rule.ports?.filter(({ protocol }) => protocol !== PROTOCOLS.tcp && protocol !== PROTOCOLS.icmp);
     if (ports?.length === 0) return [];
-    const sources = rule.sources.filter((one) => table.networks.some(({ real }) => overlaps(real, one)));
-    return { sources, destinations: rule.destinations, ports };
+    return { sources: table.ownAmong(rule.sources), destinations: rule.destinations, ports };
   });
 }
 
