@@ -71,7 +71,9 @@ export function diffToStored(present: State, stored: State): Step[] {
 /** Returns the state after the steps. Rules follow a renamed network, and a suspension follows a renamed device. */
 export function apply(present: State, steps: readonly Step[]): State {
   const replaced = new Set(steps.flatMap((step) => (step.present ? keyOf(step.present) : [])));
-  const written = steps.flatMap(({ type, present, wanted }) => (wanted ? subjectAfter(type, wanted, present) : []));
+  const written = steps.flatMap(({ type, present, wanted }) =>
+    wanted ? subjectAfter(type, present ? withOffValues(type, wanted) : wanted, present) : [],
+  );
   const networkNames = newNames(present.subjects, written, "network");
   const deviceNames = newNames(present.subjects, written, "device");
   const kept = present.subjects
@@ -84,6 +86,12 @@ export function apply(present: State, steps: readonly Step[]): State {
     delegatedGroups: signIn ? delegatedGroups(signIn.wanted && delegationFrom(signIn.wanted)) : present.delegatedGroups,
     emptyGroups: [...groupsIn(present), ...steps.flatMap(({ emptyGroups = [] }) => emptyGroups)],
   };
+}
+
+/** A step that lacks a field which can be turned off turns that field off, as the step's change does. */
+function withOffValues(type: string, wanted: Settings): Settings {
+  const fields = Object.entries(resourceOf(type)?.offByField ?? {});
+  return { ...wanted, ...Object.fromEntries(fields.map(([field, off]) => [field, wanted[field] ?? off])) };
 }
 
 /** Returns the subject with these settings that replaces `present`. Without `present`, its id is unlike any stored id. */

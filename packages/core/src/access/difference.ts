@@ -33,7 +33,7 @@ export function accessDifference(
   before: Access,
   after: Access,
   limit = Number.POSITIVE_INFINITY,
-  hostPorts: HostPorts = () => [],
+  hostPorts: HostPorts = (_, isOpened) => (isOpened ? undefined : []),
 ): AccessDifference {
   const landmarks = landmarksOf(before, after);
   const was = grantsOf(before, landmarks, hostPorts);

@@ -31,8 +31,8 @@ export interface Grant {
   readonly isImplied?: boolean;
 }
 
-/** Returns the ports of a gateway's address that a rule reaches without opening the gateway. */
-export type HostPorts = (address: GatewayAddress) => Match["ports"];
+/** Returns the most ports of a gateway's address that a rule can reach. `isOpened` says whether the rule opens the gateway. */
+export type HostPorts = (address: GatewayAddress, isOpened: boolean) => Match["ports"];
 
 /** What either of two compared states singles out, so that both states need an end for it. */
 export interface Landmarks {
@@ -85,7 +85,8 @@ export function grantsOf(access: Access, landmarks: Landmarks, hostPorts: HostPo
   const inLans = access.gatewayAddresses.filter(({ network }) => !network.isInternet);
   const gatewayByCidr = new Map(inLans.map((address) => [formatCidr(address.cidr), address]));
   const singledOut = inLans.filter(({ cidr }) => landmarks.gateways.has(formatCidr(cidr)));
-  return access.rules.flatMap(({ name, from: clients, to: servers, ports, opens = [] }): Grant[] => {
+  return access.rules.flatMap(({ name, from: clients, to: servers, ports, opens: asked = [] }): Grant[] => {
+    const opens = asked.filter((address) => hostPorts(address, true) === undefined);
     const from = sideOf(clients.flatMap(endsOf));
     const ends = servers.flatMap(endsOf);
     const gatewayAt = ({ cidr }: End) =>
@@ -106,7 +107,7 @@ export function grantsOf(access: Access, landmarks: Landmarks, hostPorts: HostPo
         id: `${name} ${formatCidr(address.cidr)}`,
         from,
         to: sideOf([gatewayEnd(address)]),
-        ports: commonPorts(ports, hostPorts(address)),
+        ports: commonPorts(ports, hostPorts(address, false)),
         isImplied: !named.includes(address),
       })),
     ];

@@ -76,10 +76,24 @@ test("a rule as an earlier release signs it stays closed through edits, files an
     await said(line);
     await verdict("10.2.0.1").toMatch(/^not allowed/);
   }
-  await said("access update old --open-gateways");
+  const login = "hq (10.1.0.0/24) → peer-1.gateway (10.2.0.1/32): all ports except icmp";
+  expect(await said("access update old --open-gateways")).toContain(`This opens ${login}`);
   await verdict("10.2.0.1").toBe("allowed by the rule old");
-  await said("rollback --yes");
+  expect(await said("access update old --no-open-gateways --dry-run")).toContain(`This closes ${login}`);
+  expect(await said("rollback --yes")).toContain(`closes ${login}`);
   await verdict("10.2.0.1").toMatch(/^not allowed/);
+});
+
+test.each([
+  ["--open-gateways", true],
+  ["--no-open-gateways", false],
+])("the preview of a server that moves to a gateway's address is right for a rule with %s", async (flag, opens) => {
+  await said("names add jump 10.2.0.20");
+  await said(`access allow --name jump --from hq --to jump --ports ssh ${flag}`);
+  expect(/opens .*10\.2\.0\.1\/32/.test(await said("names update jump 10.2.0.1"))).toBe(opens);
+  await verdict("10.2.0.1").toMatch(opens ? /^allowed/ : /^not allowed/);
+  await said("access delete jump --yes");
+  await said("names delete jump --yes");
 });
 
 test("a name follows its gateway's address, and the owner has a veto", async () => {
@@ -91,6 +105,7 @@ test("a name follows its gateway's address, and the owner has a veto", async () 
   report(1, "10.2.0.7/24", { exit_policy: { ...OPEN, hostRules: false } });
   await verdict("10.2.0.7", "icmp").toMatch(/^not allowed.*this host itself/);
   expect(await said("access list")).toContain("ARCTIC_HOST_RULES=on");
+  expect(await said("access delete login --dry-run")).not.toContain("closes");
 });
 
 test("a rule keeps its gateway through renames, edits and a rollback", async () => {
