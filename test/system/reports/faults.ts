@@ -150,7 +150,7 @@ export const FAULTS: readonly SeededFault[] = [
   mistake(
     "a rule within one site",
     "rule_matches_nothing x",
-    ["networks add 10.71.9.0/24 --peer a --name x", `${RULE} --from x --to a`],
+    ["networks add 10.71.9.0/24 --peer a --name x --group g", `${RULE} --from g --to a`],
     [NO_RULE, NO_NETWORK],
   ),
   mistake(
@@ -197,14 +197,16 @@ export const FAULTS: readonly SeededFault[] = [
     },
   },
   {
-    name: "IPv6 goes round a rule to the internet",
+    name: "IPv6 goes round a rule to the internet, through the LAN's own router",
     expected: ["rule_ipv6_bypass x"],
     seed: async (tools) => {
       await tools.shell("c", "ip address add 2001:db8:7::1/64 dev lan0");
+      await tools.shell("c", "ip route add default via 2001:db8:7::2 dev lan0 metric 2000");
       await arctic("networks add 0.0.0.0/0 --peer b --name x", `${RULE} --from c --to x`)(tools);
     },
     heal: async (tools) => {
       await arctic(NO_RULE, NO_NETWORK)(tools);
+      await tools.shell("c", "ip route delete default via 2001:db8:7::2 dev lan0 metric 2000");
       await tools.shell("c", "ip address delete 2001:db8:7::1/64 dev lan0");
     },
   },

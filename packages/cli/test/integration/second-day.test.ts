@@ -134,8 +134,8 @@ test("a rollback of the replacement leaves the new host its name", async () => {
 test("--no-proxy stays through updates, exports and rollbacks, and commands say what keeps a rule from working", async () => {
   const proxyOf = async () => (await alice.json("access", "list")).rules[0].proxy;
   await alice.ok(...words("networks add 10.7.0.0/24 --peer a --name one"));
-  await alice.ok(...words("networks add 10.8.0.0/24 --peer a --name two"));
-  const made = await alice.arctic(...words("access allow --name direct --from one --to two --no-proxy"));
+  await alice.ok(...words("networks add 10.8.0.0/24 --peer a --name two --group far"));
+  const made = await alice.arctic(...words("access allow --name direct --from one --to far --no-proxy"));
   expect(made.stdout).toContain("without the proxy");
   for (const { stdout, stderr } of [made, await alice.arctic("status", "--all"), await alice.arctic("doctor")])
     expect(stdout + stderr).toMatch(/warning.*the rule direct: it has both sides at one gateway/i);

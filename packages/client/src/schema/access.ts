@@ -203,6 +203,8 @@ export type AccessStatus = z.infer<typeof accessSchema>;
 
 const verdictSchema = z.object({
   is_allowed: z.boolean(),
+  /** Present if the connection counts as allowed only because Arctic does not filter it, as within one site. */
+  is_unfiltered: z.literal(true).optional(),
   /** The networks of the two ends. Absent if the address is not in any network. */
   from: z.string().optional(),
   to: z.string().optional(),

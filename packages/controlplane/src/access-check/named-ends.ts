@@ -143,7 +143,9 @@ export function resolverVerdict(
     );
   if (problem !== undefined) return refused(problem);
   const isDns = traffic.port === 53 && (traffic.protocol === PROTOCOLS.udp || traffic.protocol === PROTOCOLS.tcp);
+  const limit =
+    lan.enrolment === "lapsed" ? ", but without a lease only with public names and those of the sign-in" : "";
   return isDns
-    ? { isAllowed: true, text: `the resolver of ${name} answers its own site at ${DEVICE_RESOLVER_ADDRESS}` }
+    ? { isAllowed: true, text: `the resolver of ${name} answers its own site at ${DEVICE_RESOLVER_ADDRESS}${limit}` }
     : refused(`${DEVICE_RESOLVER_ADDRESS} is the resolver of ${name}, which accepts only udp/53 and tcp/53`);
 }

@@ -71,14 +71,16 @@ export function joinVerdicts(checked: readonly CheckedPair[]): AccessVerdict {
     ([reason, some]) =>
       `${some.map(({ source, destination }) => `${labelOf(source)} → ${labelOf(destination)}`).join(", ")}: ${reason}`,
   );
+  const is_unfiltered = checked.every((pair) => pair.verdict.is_unfiltered) || undefined;
   const summary =
     refused.length === 0
-      ? "allowed for all addresses"
+      ? `${is_unfiltered ? "not filtered by Arctic" : "allowed"} for all addresses`
       : `not allowed for ${refused.length === checked.length ? "any address" : "some addresses"}`;
   const all = (field: "rules" | "services"): string[] =>
     refused.length > 0 ? [] : [...new Set(checked.flatMap((pair) => pair.verdict[field]))];
   return {
     ...verdict,
+    is_unfiltered,
     rules: all("rules"),
     services: all("services"),
     pairs,
@@ -99,7 +101,15 @@ function withResolver(verdict: Followed, peer: RecordView, traffic: Traffic): Fo
   const found = resolverVerdict(peer, traffic);
   if (found === undefined) return verdict;
   const reason = `${found.isAllowed ? "allowed without a rule" : "not allowed"}: ${found.text}`;
-  return { ...verdict, is_allowed: found.isAllowed, to: undefined, rules: [], services: [], reason };
+  return {
+    ...verdict,
+    is_allowed: found.isAllowed,
+    is_unfiltered: undefined,
+    to: undefined,
+    rules: [],
+    services: [],
+    reason,
+  };
 }
 
 /** Adds to the reason when the allowing rules expire, or which expired rules have allowed a refused connection. */
@@ -137,7 +147,7 @@ export function withDevices(verdict: Followed, devices: DeviceEnds | undefined):
   if (lockOuts.length === 0)
     return { ...verdict, devices, reason: [verdict.reason, ...absences, ...warnings].join("; ") };
   const reason = `not allowed: ${lockOuts.join("; ")}`;
-  return { ...verdict, devices, is_allowed: false, rules: [], services: [], reason };
+  return { ...verdict, devices, is_allowed: false, is_unfiltered: undefined, rules: [], services: [], reason };
 }
 
 /** Returns a function that decides many connections, and computes the plan of each gateway only once. */

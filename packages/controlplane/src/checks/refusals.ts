@@ -32,6 +32,7 @@ import {
   untouched,
 } from "./draft.ts";
 import { nameRefusals } from "./name-refusals.ts";
+import { oneGatewayRefusals } from "./one-gateway.ts";
 
 /** Yields the mistakes of the edits. Only edits are blamed: a conflict between two other items blocks nothing. */
 export function* refusalsIn(draft: Draft): Generator<EditRefusal> {
@@ -50,6 +51,7 @@ export function* refusalsIn(draft: Draft): Generator<EditRefusal> {
   yield* deviceRefusals(draft, access);
   yield* nameRefusals(draft, access);
   yield* ruleRefusals(draft, access);
+  yield* oneGatewayRefusals(draft, access);
   yield* renameRefusals(draft);
 }
 

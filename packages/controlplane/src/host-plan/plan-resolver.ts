@@ -11,9 +11,10 @@ import {
   type Gateways,
   overlaps,
   type Policy,
+  SIGNING_IN_GROUP,
   type Site,
 } from "@arctic/core/access";
-import { formatAddress, formatCidr } from "@arctic/core/cidr";
+import { formatAddress, formatCidr, isInCidr } from "@arctic/core/cidr";
 import { answersItself, isDnsName } from "@arctic/core/internal";
 import type { PlanResolver } from "@arctic/dataplane/internal/plan";
 import {
@@ -29,7 +30,7 @@ import { dnsNameOf } from "../names/selectors.ts";
 /** The parts of the policy that names depend on. */
 export interface NamesPolicy
   extends Pick<Policy, "access">,
-    Partial<Pick<Policy, "clusterDomain" | "devices" | "allDevices" | "issuedFileOf">> {
+    Partial<Pick<Policy, "clusterDomain" | "devices" | "allDevices" | "issuedFileOf" | "delegation">> {
   readonly domains?: readonly ForwardedDomain[];
 }
 
@@ -112,7 +113,9 @@ export function planResolver(
   return plan;
 }
 
-function derive({ access, domains = [], clusterDomain }: NamesPolicy, self: PeerId, gateways: Gateways): PlanResolver {
+function derive(policy: NamesPolicy, self: PeerId, gateways: Gateways): PlanResolver {
+  const { access, domains = [], clusterDomain } = policy;
+  const lapsed = access.networks.filter(({ enrolment, peer_ids }) => enrolment === "lapsed" && peer_ids.includes(self));
   const lans = access.networks.filter(({ isInternet, name, device }) => !isInternet && name !== device);
   const serversByDomain = new Map(
     domains.filter((one) => !answersItself(one)).map((domain) => [domain, forwardersOf(access, domain)]),
@@ -135,6 +138,7 @@ function derive({ access, domains = [], clusterDomain }: NamesPolicy, self: Peer
     ...(aliases.length > 0 && { aliases }),
     domain: clusterDomain ?? DEFAULT_CLUSTER_DOMAIN,
     records,
+    ...(lapsed.length > 0 && { restricted: { clients: lapsed.map(({ cidr }) => cidr), names: signInNamesOf(policy) } }),
     forwards: [...serversByDomain].map(([domain, servers]) => ({
       domain: domain.name,
       servers: servers.map((server) => addressSeenFrom(self, server)),
@@ -146,6 +150,35 @@ function derive({ access, domains = [], clusterDomain }: NamesPolicy, self: Peer
     })),
   };
 }
+
+/**
+ * Returns the names that a device without a lease may resolve beside public names: those of the provider and of the
+ * sign-in pages, and those of the named servers that rules allow the group `signing-in`.
+ */
+function signInNamesOf({
+  access,
+  delegation,
+  domains = [],
+  clusterDomain = DEFAULT_CLUSTER_DOMAIN,
+}: NamesPolicy): string[] {
+  const urls = delegation === undefined ? [] : [delegation.issuer, ...delegation.gateways.map(({ url }) => url)];
+  const hosts = urls
+    .flatMap((url) => URL.parse(url)?.hostname.replace(/\.$/, "") ?? [])
+    .filter((host) => HOST_NAME.test(host));
+  const reached = access.rules
+    .filter(({ from }) => from.some(({ selector }) => selector === SIGNING_IN_GROUP))
+    .flatMap(({ to }) => to.flatMap(({ addresses }) => addresses));
+  const suffixes = [clusterDomain, ...domains.filter(answersItself).map(({ name }) => name)];
+  const ofServers = access.servers
+    .filter(({ addresses }) =>
+      located(access, addresses).some(({ address }) => reached.some((part) => isInCidr(part, address))),
+    )
+    .flatMap(({ name, aliases = [] }) => [...suffixes.map((suffix) => `${name}.${suffix}`), ...aliases]);
+  return [...new Set([...hosts, ...ofServers])].sort();
+}
+
+/** A name, and not an IP address. */
+const HOST_NAME = /^(?![\d.]+$)[a-z0-9][a-z0-9.-]{0,252}$/;
 
 /** Returns the domain that answers for a network's reverse zone: one with a server in that network, or else the first. */
 function reverseDomainOf(

@@ -3,7 +3,7 @@
  * CLI calls the same function with that agent's lists.
  */
 import type { AccessMatrix, AccessVerdict, MatrixQuery, Service } from "@arctic/client/schema";
-import { type Access, DEFAULT_CLUSTER_DOMAIN, type Network } from "@arctic/core/access";
+import { type Access, DEFAULT_CLUSTER_DOMAIN, isCarried, type Network } from "@arctic/core/access";
 import { withoutClusterDomain } from "@arctic/core/internal";
 import { isPlaceholder } from "../devices/enrolled.ts";
 import { deviceCountOf, matching, type Party, partiesOf } from "../overview/parties.ts";
@@ -23,6 +23,7 @@ export interface MatrixSource {
 const DEFAULT_LIMIT = 120;
 /** Larger matrices are not checked, because checking a cell needs the plans of the gateways at both ends. */
 const MAX_CHECKED_CELLS = 64;
+const UNFILTERED = { state: "whole", is_unfiltered: true, text: "not filtered by Arctic" } as const;
 
 export async function accessMatrixOf(source: MatrixSource, query: MatrixQuery): Promise<AccessMatrix> {
   const { from = "", to = "", limit = DEFAULT_LIMIT } = query;
@@ -37,7 +38,7 @@ export async function accessMatrixOf(source: MatrixSource, query: MatrixQuery): 
   const reachOf = reachBetween(source.access, source.services);
   const allowed = rows.flatMap((row) =>
     columns.flatMap((column) => {
-      const reach = reachOf(row, column);
+      const reach = isUnfiltered(row, column, source.access) ? undefined : reachOf(row, column);
       return reach === undefined ? [] : { row, column, reach };
     }),
   );
@@ -49,6 +50,9 @@ export async function accessMatrixOf(source: MatrixSource, query: MatrixQuery): 
     const state = refusal !== undefined ? "refused" : isWhole ? "whole" : "part";
     cells.push({ from: row.name, to: column.name, state, text, rules, services, refusal });
   }
+  for (const row of rows)
+    for (const column of columns.filter((one) => isUnfiltered(row, one, source.access)))
+      cells.push({ from: row.name, to: column.name, ...UNFILTERED, rules: [], services: [] });
   return {
     rows: rows.map(headingOf),
     columns: columns.map(headingOf),
@@ -56,6 +60,15 @@ export async function accessMatrixOf(source: MatrixSource, query: MatrixQuery): 
     is_truncated: Math.max(allRows.length, allColumns.length) > limit,
     is_checked: isChecked,
   };
+}
+
+/** Whether two networks are behind one gateway. A network and itself count only in a search for hosts. */
+function isUnfiltered(row: Party, column: Party, access: Access): boolean {
+  if (row.kind !== "network" || column.kind !== "network") return false;
+  if (row.name === column.name && row.focus === undefined && column.focus === undefined) return false;
+  const [from, to] = [row, column].map(({ name }) => access.select(name).networks.find((one) => one.name === name));
+  if (from === undefined || to === undefined || from.isInternet) return false;
+  return from.addresses.family === to.addresses.family && !isCarried(from, to);
 }
 
 /** Returns the reason if the gateways refuse all sample connections of a cell. */

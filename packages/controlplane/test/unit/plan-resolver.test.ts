@@ -64,6 +64,21 @@ describe("a gateway's resolver", () => {
       expect(resolverAt(peer)?.forwards).toMatchObject([{ servers: ["10.201.0.5"], aliases: toHq }]);
   });
 
+  test("restricts a device without a lease to public names, and to those that a sign-in needs", () => {
+    const enrolled = (name: string, address: string, has_lease: boolean) =>
+      networksOfDevice({ name, address, peer_id: CLOUD, groups: ["signing-in"], person: { has_lease } });
+    const networks = [...NETWORKS, ...enrolled("bob", "10.213.1.1", false), ...enrolled("eve", "10.213.1.2", true)];
+    const sso = { name: "sso", addresses: ["10.3.0.9"], aliases: ["keys.corp.example"] };
+    const rules = [{ name: "provider", from: ["signing-in"], to: ["10.3.0.9/32"] }];
+    const delegation = { issuer: "https://ID.corp.example:8443/realm", gateways: [{ url: "https://203.0.113.5" }] };
+    const policy = { access: new Access(networks, rules, [DC, sso]), domains: [CORP], delegation } as never;
+    expect(planResolver(policy, CLOUD, gateways)?.restricted).toEqual({
+      clients: ["10.213.1.1/32"],
+      names: ["id.corp.example", "keys.corp.example", "sso.arctic.internal"],
+    });
+    expect(planResolver(policy, OSLO, gateways)?.restricted).toBeUndefined();
+  });
+
   test("leaves an answer alone if it may mean either of two other sites", () => {
     const domains = [{ ...CORP, to: ["10.3.0.5"] }];
     expect(planResolver({ access, domains }, CLOUD, gateways)?.forwards[0]?.aliases).toEqual([]);

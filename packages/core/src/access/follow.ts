@@ -2,10 +2,11 @@
  * Follows a connection from gateway to gateway, and describes the result. The verdict at each hop comes from the data
  * plane's logic.
  */
-import { formatAddress, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
+import { type Cidr, formatAddress, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
 import type { PeerId } from "../identity/id.ts";
-import { type Access, isCarried } from "./access.ts";
+import { type Access, isCarried, NOT_PUBLIC } from "./access.ts";
 import { type Gateways, whyNotCarried } from "./gateways.ts";
+import { ruleClosingUplink } from "./internet-ipv6.ts";
 import type { Traffic } from "./match.ts";
 import type { Site } from "./sites.ts";
 
@@ -23,6 +24,8 @@ export interface HopLeg {
 export type HopVerdict =
   | {
       readonly type: "refused" | "ignored";
+      /** The code of the fault that `reason` describes. */
+      readonly code?: string;
       readonly reason: string;
       readonly leg?: HopLeg | undefined;
       /** True if a rule allows the connection between a device and that device's own site. */
@@ -62,6 +65,8 @@ export interface Topology {
 /** Whether a connection passes. */
 export interface Followed {
   readonly is_allowed: boolean;
+  /** Present if the connection is allowed only because it never enters Arctic. */
+  readonly is_unfiltered?: true | undefined;
   /** The networks of the client and the server. */
   readonly from: string | undefined;
   readonly to: string | undefined;
@@ -86,6 +91,8 @@ export function followConnection(traffic: Traffic, topology: Topology): Followed
   const ends = { from: from?.name, to: to?.name };
   const notes = [...new Set(first?.notes)];
   if (first?.type !== "carried") {
+    const outside = lan && first && verdictOutside({ traffic, lan, to }, first, topology);
+    if (outside !== undefined) return { ...outside, ...ends, rules: [], services: [] };
     const refusal = first?.type === "refused" ? first.reason : whyIgnored({ traffic, lan, to }, first?.reason);
     return {
       is_allowed: false,
@@ -134,6 +141,7 @@ interface Asked {
 
 interface Outcome {
   readonly type: HopVerdict["type"];
+  readonly code?: string | undefined;
   readonly reason: string;
   readonly entry: PeerId;
   readonly services: string[];
@@ -166,7 +174,7 @@ function outcomeFrom(first: PeerId, { traffic, lan, to }: Asked, topology: Topol
     if (isByRules && services.length === 0 && lan === undefined) return ended("ignored");
     const { problem } = gateways(entry);
     if (!isByService && problem !== undefined) return ended("refused", problem);
-    if (near.type !== "carried") return ended(near.type, near.reason);
+    if (near.type !== "carried") return { ...ended(near.type, near.reason), code: near.code };
     const usable = near.legs.flatMap(({ peerId, refuse }) => (refuse === undefined ? (peerId as PeerId) : []));
     const [chosen] = inOrderOfUse(usable, isByService ? undefined : to, topology);
     const leg = near.legs.find(({ peerId, refuse }) => peerId === chosen && refuse === undefined) ?? near.legs[0];
@@ -191,6 +199,39 @@ function notesOn(peer: PeerId, { gateways, hopAt, isDown }: Topology): string[] 
   ];
 }
 
+/**
+ * Decides a connection that the client's gateway leaves to its own routes: within its site, or through its uplink.
+ * Returns undefined for any other connection.
+ */
+function verdictOutside(
+  { traffic, lan, to }: Asked & { readonly lan: Site },
+  { type, code, entry, services }: Outcome,
+  { access, gateways, hopAt }: Topology,
+): Pick<Followed, "is_allowed" | "is_unfiltered" | "reason"> | undefined {
+  if (services.length > 0) return undefined;
+  const gateway = gateways(entry).name;
+  const destination = formatAddress(traffic.destination);
+  const unfiltered = (why: string) =>
+    ({ is_allowed: true, is_unfiltered: true, reason: `not filtered by Arctic: ${why}` }) as const;
+  const byHost = "whose own routes and firewall decide";
+  if (to !== undefined && !to.isInternet) {
+    if (to.device !== lan.device || !to.peer_ids.includes(entry)) return undefined;
+    const real = formatAddress(hopAt(entry).atItsSite(traffic.destination));
+    const where =
+      to === lan ? `both ends are in ${lan.name}` : `${lan.name} and ${to.name} are both behind ${gateway}, ${byHost}`;
+    return unfiltered(real === destination ? where : `${where}; at that site, the server has the address ${real}`);
+  }
+  if (lan.device !== undefined || (type !== "ignored" && !to?.peer_ids.includes(entry))) return undefined;
+  if (code === "destination_connected") return unfiltered(`${destination} is connected to ${gateway}, ${byHost}`);
+  if (NOT_PUBLIC.some((text) => isInCidr(parseCidr(text) as Cidr, traffic.destination))) return undefined;
+  const rule = traffic.destination.family === 6 ? ruleClosingUplink(lan, entry, access, gateways) : undefined;
+  if (rule === undefined)
+    return unfiltered(`no rule sends ${lan.name} to ${destination}, so it leaves at ${gateway}, ${byHost}`);
+  const remedy = "allow it with a rule to the network ::/0";
+  const reason = `not allowed: at ${gateway}, the rule ${rule} governs this LAN's internet traffic, so its IPv6 may not use the uplink: ${remedy}`;
+  return { is_allowed: false, reason };
+}
+
 const ADD_NETWORK = "add its LAN with arctic networks add CIDR --peer PEER";
 
 /** Explains, in terms of networks, why no gateway takes a connection. `said` is the reason that the entry gave. */
@@ -200,8 +241,6 @@ function whyIgnored({ traffic, lan: from, to }: Asked, said = ""): string {
   if (from === undefined)
     return `${source} is in no network of the cluster, and no service carries its traffic: ${ADD_NETWORK}. If its network is mapped, give the mapped address`;
   if (to === undefined) return `${destination} is in no network of the cluster; ${said || ADD_NETWORK}`;
-  if (!isCarried(from, to))
-    return "both addresses are at one site, whose gateway routes and filters this traffic by itself";
   if (to.isInternet)
     return `no rule sends ${source} in ${from.name} to ${destination} in ${to.name}, or its gateway is in that network itself: arctic access allow --from ${from.name} --to ${to.name}`;
   if (isInCidr(parseCidr(from.cidr) ?? from.addresses, traffic.destination))

@@ -124,7 +124,8 @@ function endsOfSelection(selection: Selection, { publicNetworks }: Landmarks): E
 
 /**
  * Returns the traffic that a gateway keeps off its site's own uplink: all that a rule's clients send to the rule's part of
- * the internet, and all traffic to a network with public addresses.
+ * the internet, and all traffic to a network with public addresses. A rule to the whole IPv4 internet also takes the
+ * IPv6 internet from its clients' networks.
  */
 export function capturesOf({ rules, networks }: Access): Grant[] {
   const uplinkTo = (network: Site, cidr: Cidr): End => endAt(network, cidr, "its own uplink");
@@ -139,7 +140,18 @@ export function capturesOf({ rules, networks }: Access): Grant[] {
       network?.isInternet ? uplinkTo(network, parseCidr(selector) ?? network.addresses) : [],
     );
     if (internets.length === 0) return [];
-    return [{ id: name, from: lansIn(from.flatMap(partsOf)), to: sideOf(internets), ports: undefined }];
+    const clients = from.flatMap(partsOf);
+    const grant: Grant = { id: name, from: lansIn(clients), to: sideOf(internets), ports: undefined };
+    const whole = internets.find(({ cidr }) => cidr.family === 4 && cidr.prefix === 0);
+    if (whole === undefined) return [grant];
+    const lans = [...new Set(clients.map(({ network }) => network))];
+    const ofIpv6: Grant = {
+      id: `${name} ::/0`,
+      from: lansIn(lans.map((network) => ({ network, cidr: network.addresses }))),
+      to: sideOf([uplinkTo(whole.network, { family: 6, network: 0n, prefix: 0 })]),
+      ports: undefined,
+    };
+    return [grant, ofIpv6];
   };
   const ofNetworks: Grant = {
     id: "",

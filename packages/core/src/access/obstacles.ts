@@ -1,17 +1,15 @@
 /** Finds the faults that keep a valid rule from taking effect, and suggests remedies. */
 
-import { type Cidr, formatCidr, networkOf, parseCidr } from "../encoding/cidr.ts";
+import { type Cidr, parseCidr } from "../encoding/cidr.ts";
 import { type Fault, fault, faultKey, faultText } from "../faults/fault.ts";
 import { type Access, isCarried, type ResolvedRule } from "./access.ts";
-import { type Gateway, type Gateways, ownAddressesIn, whyNotCarried } from "./gateways.ts";
-import { contains, formatPorts, overlaps } from "./match.ts";
+import { type Gateways, whyNotCarried } from "./gateways.ts";
+import { ipv6Bypasses } from "./internet-ipv6.ts";
+import { contains, overlaps } from "./match.ts";
 import { atItsSite } from "./matches-at-gateway.ts";
 import { gatewayNamedBy } from "./names.ts";
 import type { Selection, Site } from "./sites.ts";
 import type { Rule } from "./values.ts";
-
-/** The global unicast addresses of IPv6 (RFC 4291). */
-const GLOBAL_IPV6: Cidr = { family: 6, network: 1n << 125n, prefix: 3 };
 
 const MAX_LISTED = 3;
 
@@ -34,7 +32,7 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
     ...awaitedGateways(rule, access),
     ...closedGateways(given, rule, access, gateways),
     ...hiddenTargets(rule, clients, access),
-    ...ipv6Bypasses(rule, clients, access, gateways),
+    ...ipv6Bypasses(rule, gateways),
   ];
   return [...new Map(faults.map((one) => [faultKey(one), one])).values()];
 }
@@ -131,74 +129,4 @@ function closedGateways(
     if (exit_policy?.hostRules === false) return fault("rule_gateway_closed", { cause: "vetoed", gateway });
     return opens?.includes(named) ? [] : fault("rule_gateway_closed", { cause: "not_opened", gateway, rule });
   });
-}
-
-/**
- * Reports LANs whose IPv6 traffic bypasses a rule to the internet. Clients prefer IPv6, so they keep using their site's
- * uplink if their LAN has a global prefix that no rule sends to `::/0`.
- */
-function ipv6Bypasses(rule: ResolvedRule, clients: readonly Site[], access: Access, gateways: Gateways): Fault[] {
-  const internets = rule.to.filter(isWholeInternet).flatMap(({ networks }) => networks);
-  return clients.flatMap((lan) => {
-    const internet = internets.find((one) => isCarried(lan, one));
-    if (internet === undefined) return [];
-    const prefixes = lan.peer_ids.flatMap((peer) => globalPrefixesBeside(lan, gateways(peer)));
-    return prefixes
-      .filter((prefix) => !isSentToInternet(prefix, lan, access))
-      .map((prefix) => {
-        const command = commandsForIpv6({ rule, lan, prefix, internet }, access, gateways).join(" && ");
-        return fault("rule_ipv6_bypass", { from: lan.name, prefix: formatCidr(prefix), to: internet.name, command });
-      });
-  });
-}
-
-function isWholeInternet({ selector, networks }: Selection): boolean {
-  return networks[0]?.isInternet === true && (parseCidr(selector)?.prefix ?? 0) === 0;
-}
-
-/** Returns the global IPv6 prefixes on the gateway's interfaces in a network. */
-function globalPrefixesBeside(lan: Site, gateway: Gateway): Cidr[] {
-  return gateway.links
-    .filter((link) => ownAddressesIn(lan, { ...gateway, links: [link] }).length > 0)
-    .flatMap(({ addresses }) => addresses.flatMap((text) => networkOf(text) ?? []))
-    .filter((prefix) => prefix.prefix < 128 && contains(GLOBAL_IPV6, prefix));
-}
-
-/** The network that a prefix belongs to at the site of `lan`. */
-function networkWith(prefix: Cidr, lan: Site, { networks }: Access): Site | undefined {
-  return networks.find(
-    ({ cidr, addresses, isInternet, peer_ids }) =>
-      !isInternet && peer_ids.some((id) => lan.peer_ids.includes(id)) && overlaps(parseCidr(cidr) ?? addresses, prefix),
-  );
-}
-
-function isSentToInternet(prefix: Cidr, lan: Site, access: Access): boolean {
-  const named = networkWith(prefix, lan, access);
-  return access.rules.some(
-    ({ from, to }) =>
-      to.some((side) => isWholeInternet(side) && side.networks[0]?.addresses.family === 6) &&
-      from.some(({ networks }) => named !== undefined && networks.includes(named)),
-  );
-}
-
-interface Bypass {
-  readonly rule: ResolvedRule;
-  readonly lan: Site;
-  readonly prefix: Cidr;
-  readonly internet: Site;
-}
-
-function commandsForIpv6({ rule, lan, prefix, internet }: Bypass, access: Access, gateways: Gateways): string[] {
-  const commands: string[] = [];
-  const add = (cidr: string, like: Site): string => {
-    let name = `${like.name.slice(0, 56)}-v6`;
-    for (let n = 2; access.select(name).networks.length > 0; n += 1) name = `${like.name.slice(0, 56)}-v6-${n}`;
-    const peers = like.peer_ids.map((peer) => (/^[\w.-]+$/.test(gateways(peer).name) ? gateways(peer).name : peer));
-    commands.push(`arctic networks add ${cidr} --peer ${peers.join(",")} --name ${name}`);
-    return name;
-  };
-  const from = networkWith(prefix, lan, access)?.name ?? add(formatCidr(prefix), lan);
-  const to = access.networks.find(({ cidr }) => cidr === "::/0")?.name ?? add("::/0", internet);
-  const ports = rule.ports === undefined ? "" : ` --ports ${rule.ports.map(formatPorts).join(",")}`;
-  return [...commands, `arctic access allow --from ${from} --to ${to}${ports}`];
 }

@@ -141,7 +141,7 @@ export const POLICY_FAULTS = {
     two_families: () =>
       "it has only IPv4 on one side and only IPv6 on the other: use networks of the same address family on both sides",
     one_gateway: () =>
-      "it has both sides at one gateway, which routes and filters that traffic by itself: use a network at another site",
+      "it has both sides at one gateway, where Arctic does not filter the traffic: use the gateway's own firewall, or a network at another site",
   },
   rule_network_unusable: framed(
     NOT_CARRIED,
@@ -157,6 +157,6 @@ export const POLICY_FAULTS = {
   },
   rule_target_hidden: ({ from, to, cidr }: Facts<"from" | "to" | "cidr">) =>
     `it cannot connect ${from} to ${to}, because ${cidr} is also used at the clients' own site: map ${to} too, with arctic networks update ${to} --as CIDR`,
-  rule_ipv6_bypass: ({ from, prefix, to, command }: Facts<"from" | "prefix" | "to" | "command">) =>
-    `the IPv6 traffic of ${from} (${prefix}) bypasses it through the site's own uplink. To send that through ${to}'s gateway too: ${command}`,
+  rule_ipv6_bypass: ({ from, prefix, to }: Facts<"from" | "prefix" | "to">) =>
+    `the IPv6 traffic of ${from} (${prefix}) bypasses ${to}, because it goes to the LAN's router and not to the gateway: block it at that router`,
 } satisfies FaultTable;

@@ -26,7 +26,7 @@ export function CellDetails({ state, from, to, cell, onClose }: CellProps) {
       <div class="card-head">
         <h3 aria-live="polite">{`${from} to ${to}: ${cell?.text ?? "no rule or service allows it"}`}</h3>
         <div class="actions">
-          {mayWrite && (
+          {mayWrite && !cell?.is_unfiltered && (
             <a class="button" href={`#/access/allow/${from}/${to}`}>
               {cell === undefined ? "Allow" : "Allow more"}
             </a>
@@ -36,6 +36,7 @@ export function CellDetails({ state, from, to, cell, onClose }: CellProps) {
           </button>
         </div>
       </div>
+      {cell?.is_unfiltered && <p>Both are behind one gateway, whose own routes and firewall decide.</p>}
       {cell?.refusal !== undefined && <p class="reason">{cell.refusal}</p>}
       {rules.length > 0 && (
         <List

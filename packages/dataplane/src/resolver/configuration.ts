@@ -4,7 +4,8 @@
  *
  * One dnsmasq answers the clients. The options `--alias` and `--strict-order` would apply to all its servers, so each
  * set of them has a further dnsmasq behind the first. Another dnsmasq holds the records that must override
- * only their own names, because a hosts file also answers reverse lookups, and has no wildcards.
+ * only their own names, because a hosts file also answers reverse lookups, and has no wildcards. The restricted clients
+ * have a dnsmasq of their own, which knows no record and no forwarder.
  *
  * Only the answers of forwarded domains are cached. dnsmasq's cache would drop the flag AD of a public answer.
  */
@@ -13,7 +14,13 @@ import { createHash } from "node:crypto";
 import type { IpAddress } from "@arctic/core/cidr";
 import { isInCidr } from "@arctic/core/cidr";
 import { type Cidr, parseAddress, parseCidr } from "../base/addresses/cidr.ts";
-import { type PlanForward, type PlanResolver, RESOLVER_PORT, TRANSLATOR_PORT } from "../plan/contract/resolver.ts";
+import {
+  type PlanForward,
+  type PlanResolver,
+  RESOLVER_PORT,
+  RESTRICTED_PORT,
+  TRANSLATOR_PORT,
+} from "../plan/contract/resolver.ts";
 
 /** The files that dnsmasq reads again on SIGHUP. */
 export interface DnsmasqFiles {
@@ -171,8 +178,43 @@ export function dnsmasqSetups(
   return [
     ...backends,
     ...(overridden.length > 0 ? overriding : []),
+    ...restrictedSetups(plan, linesFor([{ servers: upstreams }]), hasPatterns),
     { name: "front", options, files: { hosts: textOf(hosts), servers: textOf(servers) } },
   ];
+}
+
+/**
+ * Returns the process for the restricted clients, if there are any. It denies the company's zones by itself, because an
+ * upstream may be the company's directory. It passes only the plan's exceptions to the other clients' process.
+ */
+function restrictedSetups(plan: PlanResolver, upstreamLines: readonly string[], hasPatterns: boolean): DnsmasqSetup[] {
+  const { domain, records, forwards, restricted } = plan;
+  if (restricted === undefined) return [];
+  const denied = [
+    ...(domain.startsWith("arctic.") ? [domain] : records.map(({ name }) => `${name}.${domain}`)),
+    ...forwards.flatMap((forward) => [forward.domain, ...reverseZonesIn(forward)]),
+  ];
+  // Without patterns, an exception includes its subdomains, and must not open a whole zone.
+  const names = restricted.names.filter(
+    (name) =>
+      hasPatterns ||
+      !(
+        name.startsWith("*.") ||
+        denied.some((zone) => zone !== name && isWithin(zone, name)) ||
+        forwards.some((one) => one.domain === name)
+      ),
+  );
+  const subdomainLines = names
+    .filter((name) => hasPatterns && !name.startsWith("*.") && !names.includes(`*.${name}`))
+    .map((name) => `server=/*.${name}/${denied.some((zone) => isWithin(name, zone)) ? "" : "#"}`);
+  const servers = [
+    ...names.map((name) => `server=/${name}/127.0.0.1#${RESOLVER_PORT}`),
+    ...subdomainLines,
+    ...denied.filter((zone) => !names.includes(zone)).map((zone) => `server=/${zone}/`),
+    ...upstreamLines,
+  ];
+  const options = [...COMMON_OPTIONS, `--port=${RESTRICTED_PORT}`, NO_CACHE, "--bogus-priv"];
+  return [{ name: "restricted", options, files: { hosts: "", servers: textOf(servers) } }];
 }
 
 const wildAddressOptions = (wild: readonly NameRecord[]): string[] =>

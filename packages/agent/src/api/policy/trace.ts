@@ -206,21 +206,22 @@ function withExitFault(peer: LocalPeer, trace: Trace): Trace {
 }
 
 /**
- * Explains a failure if the client is in no network. The data plane cannot tell, because it knows only its own
- * networks.
+ * Explains a connection that nothing takes, if the client is in no network or if Arctic does not filter the connection.
+ * The data plane cannot tell, because it knows only its own networks.
  */
 function withAdvice(peer: LocalPeer, { protocol, port, ...request }: TraceRequest, trace: Trace): Trace {
   const [first] = trace.hops;
-  const source = parseAddress(trace.source ?? "");
+  const source = trace.source === undefined ? undefined : parseAddress(asRulesSeeIt(peer, trace.source));
   const destination = parseAddress(request.destination);
   const isUntaken = first?.status === "failing" && trace.service_id === undefined && request.service_id === undefined;
   if (!isUntaken || source === undefined || destination?.family !== source.family) return trace;
-  const { from, to, is_allowed, reason } = checkTraffic(peer, {
+  const { from, to, is_allowed, is_unfiltered, reason } = checkTraffic(peer, {
     source,
     destination,
     protocol: PROTOCOLS[protocol],
     port,
   });
+  if (is_unfiltered) return { ...trace, hops: [{ ...first, status: "unknown", text: reason }] };
   return from === undefined && to !== undefined && !is_allowed
     ? { ...trace, hops: [{ ...first, text: reason }] }
     : trace;

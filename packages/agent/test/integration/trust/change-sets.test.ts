@@ -12,7 +12,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 let cluster: TestCluster;
 let client: Client;
 
-const network = (name: string, cidr: string, peer = cluster.at(0).made.peer_id): PolicyChange => ({
+const network = (name: string, cidr: string, peer = cluster.at(Number(name === "lab")).made.peer_id): PolicyChange => ({
   type: "network",
   name,
   value: { cidr, peer_ids: [peer] },

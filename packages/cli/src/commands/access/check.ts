@@ -11,7 +11,7 @@ export default class AccessCheck extends ClusterCommand {
   static override summary = "Show whether a connection is allowed, and by which rule.";
   static override description =
     "It evaluates the rules and sends no packets; arctic trace tries the connection. It also says if a device has expired or is " +
-    "not connected. If a name has several addresses, as a network has, all of them must be allowed. It asks no resolver. Exit codes: 0 allowed, 1 not allowed.";
+    "not connected. If a name has several addresses, as a network has, all of them must be allowed. It asks no resolver. Exit codes: 0 allowed or not filtered by Arctic, 1 not allowed.";
   static override examples = [
     "arctic access check 10.2.0.7 10.1.0.5 tcp/22",
     "arctic access check laptop-1 10.1.0.5 icmp",
@@ -47,7 +47,8 @@ export default class AccessCheck extends ClusterCommand {
       // Report a usage error, because exit code 1 would mean "not allowed".
       throw error instanceof ApiError && error.code === "INVALID_REQUEST" ? usageFailure(`${error.message}.`) : error;
     });
-    this.print(flags, verdict, (paint) => paint(verdict.is_allowed ? "green" : "red", verdict.reason));
+    const color = verdict.is_unfiltered ? "yellow" : verdict.is_allowed ? "green" : "red";
+    this.print(flags, verdict, (paint) => paint(color, verdict.reason));
     if (!verdict.is_allowed) process.exitCode = EXIT.general;
   }
 }

@@ -57,10 +57,11 @@ test("one apply takes a random configuration to another, and a device with the s
     const selectors = [...networks, ...devices]
       .map(({ name }) => name)
       .concat(networks.flatMap(({ groups }) => groups));
+    // A rule needs an end at another gateway, or an end that may gain one.
     const access = drawn.rules.map(({ name, from, to, port }) => ({
       name,
       from: [selectors[from % selectors.length]],
-      to: [selectors[to % selectors.length]],
+      to: [selectors[to % selectors.length], "all"],
       ports: [`tcp/${80 + port}`],
     }));
     const before = await office.client.allDevices();

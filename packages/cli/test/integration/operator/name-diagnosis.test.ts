@@ -86,7 +86,10 @@ describe("names in access check, trace and the matrix", () => {
 
   test("the matrix shows a server as a part of its network", async () => {
     const { cells } = await office.client.getAccessMatrix({ to: "wiki" });
-    expect(cells).toMatchObject([{ from: "hq", to: "lab", state: "part", text: "tcp/443 to wiki" }]);
+    expect(cells).toMatchObject([
+      { from: "hq", to: "lab", state: "part", text: "tcp/443 to wiki" },
+      { from: "lab", to: "lab", is_unfiltered: true },
+    ]);
   });
 
   test("a trace goes on with the answer of the client's gateway", async () => {

@@ -32,6 +32,8 @@ const cellSchema = z.object({
    * gateways refuse it.
    */
   state: z.enum(["whole", "part", "refused"]),
+  /** Present if both networks are behind one gateway, where Arctic filters nothing. `state` is then `whole`. */
+  is_unfiltered: z.literal(true).optional(),
   /** The allowed ports, for display. */
   text: z.string(),
   /** The names of the rules and services that allow the access. */
@@ -45,7 +47,7 @@ const matrixSchema = z.object({
   /** Clients in a row may open connections to servers in a column. */
   rows: z.array(partySchema),
   columns: z.array(partySchema),
-  /** A pair that no rule or service allows has no cell. */
+  /** A pair that Arctic filters, and that no rule or service allows, has no cell. */
   cells: z.array(cellSchema),
   /** Whether `limit` has cut off rows or columns. */
   is_truncated: z.boolean(),

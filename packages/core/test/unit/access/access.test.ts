@@ -130,6 +130,7 @@ describe("the difference between two sets of rules", () => {
     expect(opens).toEqual(["lyon (10.2.0.0/24) → internet (0.0.0.0/0): tcp/443"]);
     expect(closes).toEqual([
       "lyon (10.2.0.0/24) → its own uplink (0.0.0.0/0): all ports, but not 10.2.0.0/24 → 198.51.100.0/24: all ports",
+      "lyon (10.2.0.0/24) → its own uplink (::/0): all ports",
     ]);
     expect(difference(rules, [])).toEqual({ opens: closes, closes: opens });
   });

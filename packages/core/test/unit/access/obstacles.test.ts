@@ -66,21 +66,18 @@ describe("a rule says that it cannot take effect", () => {
 });
 
 describe("a rule to the internet", () => {
-  const linked = (...links: string[][]) => ({ n1: { links: links.map((addresses) => ({ addresses })) } });
-  const dualStack = linked(["10.3.0.1/24", "2001:db8:3::1/64"]);
+  const linked = (has_router: boolean, ...links: string[][]) => ({
+    n1: { links: links.map((addresses, at) => ({ name: `eth${at}`, has_router, addresses })) },
+  });
+  const dualStack = ["10.3.0.1/24", "2001:db8:3::1/64"];
   const out = rule("nice", "internet");
 
-  it("names the commands that bring the clients' IPv6 along, until all have run", () => {
-    const six = [network("nice-v6", "2001:db8:3::/64", "n1"), network("internet-v6", "::/0", "paris")];
-    const allow = "arctic access allow --from nice-v6 --to internet-v6";
-    expect(obstacles([out], dualStack)).toContain(
-      `: arctic networks add 2001:db8:3::/64 --peer n1 --name nice-v6 && arctic networks add ::/0 --peer paris --name internet-v6 && ${allow}`,
-    );
-    expect(obstacles([out, rule("nice", "internet-v6")], dualStack, six)).toContain(`: ${allow}`);
-    expect(obstacles([out, rule("nice-v6", "internet-v6")], dualStack, six)).toBe("");
+  it("warns of IPv6 only if the gateway stands beside the router that carries it", () => {
+    expect(obstacles([out], linked(true, dualStack))).toMatch(/nice \(2001:db8:3::\/64\) bypasses internet/);
+    expect(obstacles([out], linked(false, dualStack))).toBe("");
   });
 
   it("minds neither private prefixes nor those of other links", () => {
-    expect(obstacles([out], linked(["10.3.0.1/24", "fd03::1/64", "fe80::1/64"], ["2001:db8::1/64"]))).toBe("");
+    expect(obstacles([out], linked(true, ["10.3.0.1/24", "fd03::1/64", "fe80::1/64"], ["2001:db8::1/64"]))).toBe("");
   });
 });

@@ -5,14 +5,14 @@ import { type Cidr, everything, formatCidr, moved, networkOf, single } from "../
 import { type ScopedFault, stopping } from "../../plan/contract/inspection.ts";
 import { rankRoutes } from "../../plan/contract/match.ts";
 import type { PlanService } from "../../plan/contract/plan.ts";
-import { RESOLVER_PORT } from "../../plan/contract/resolver.ts";
+import { RESOLVER_PORT, RESTRICTED_PORT } from "../../plan/contract/resolver.ts";
 import type { RouteTable } from "../../plan/contract/route-table.ts";
 import type { ServiceInterface } from "../../plan/desired/desired.ts";
 import { type HostInfo, uplinksOf } from "../../plan/desired/host-info.ts";
 import { mayLeadOutward } from "../../plan/desired/host-links.ts";
 import { DEVICE_LINK } from "../../plan/desired/names.ts";
 import { VETH } from "../../plan/desired/veth.ts";
-import type { ResolverAddresses } from "../../plan/gateway/routing/resolver-addresses.ts";
+import type { LanAddress, ResolverAddresses } from "../../plan/gateway/routing/resolver-addresses.ts";
 import { chainFacts, dropFacts, forwardOpenings } from "./firewall-advice.ts";
 import { type Probe, passageOf } from "./firewall-walk.ts";
 import type { ForeignChain } from "./foreign-chain.ts";
@@ -226,11 +226,22 @@ function devicePortFaults(input: ConflictInput): ScopedFault[] {
 
 /** Reports each chain that drops the resolver's queries from a LAN or from devices. This stops no service either. */
 function resolverFaults({ resolver, devicePort, chains }: ConflictInput): ScopedFault[] {
-  const { served = [], target } = resolver ?? {};
+  const { served = [], target, restricted = [] } = resolver ?? {};
   const ofDevices = target && devicePort ? [{ link: DEVICE_LINK, network: everything(4), address: target }] : [];
-  const drops = [...served, ...ofDevices].flatMap(({ link: inLink, network: source, address }) =>
+  return [
+    ...resolverPortFaults(chains, [...served, ...ofDevices], RESOLVER_PORT),
+    ...resolverPortFaults(chains, restricted.length > 0 ? ofDevices : [], RESTRICTED_PORT),
+  ];
+}
+
+function resolverPortFaults(
+  chains: ConflictInput["chains"],
+  clients: readonly LanAddress[],
+  port: number,
+): ScopedFault[] {
+  const drops = clients.flatMap(({ link: inLink, network: source, address }) =>
     (["udp", "tcp"] as const).flatMap((protocol) => {
-      const packets = { inLink, source, protocol, port: RESOLVER_PORT };
+      const packets = { inLink, source, protocol, port };
       const passage = passageOf(chains, { ...packets, destination: single(address), state: "new", isRedirected: true });
       return passage.type === "dropped" ? { chain: passage.chain, opening: { ...packets, family: source.family } } : [];
     }),
@@ -238,7 +249,7 @@ function resolverFaults({ resolver, devicePort, chains }: ConflictInput): Scoped
   return [...Map.groupBy(drops, ({ chain }) => chain)].map(([chain, dropped]) => {
     const openings = dropped.map(({ opening }) => opening);
     const in_link = [...new Set(openings.map(({ inLink }) => inLink))].join(" and ");
-    const facts = { ...dropFacts(chain, chains, openings), in_link, port: String(RESOLVER_PORT) };
+    const facts = { ...dropFacts(chain, chains, openings), in_link, port: String(port) };
     return { ...fault("resolver_port_closed", facts), severity: "info" };
   });
 }

@@ -28,8 +28,9 @@ export type NetworkFaultCode = (typeof NETWORK_FAULTS)[number];
 /**
  * What a data plane accepts in a plan. Each level includes the lower ones.
  * - 1: `own_addresses`, and `refused_ipv6` of a device.
+ * - 2: `restricted` of the resolver.
  */
-export const PLAN_LEVEL = 1;
+export const PLAN_LEVEL = 2;
 
 /** Agents store the reports as records, so this schema also reads the reports that earlier releases wrote. */
 export const gatewayReportSchema = z.object({

@@ -18,6 +18,8 @@ export const planResolverSchema = z.strictObject({
   endpoints: z.array(fullName).optional(),
   /** The LANs that the resolver has served, and that are no longer networks. */
   former_lans: z.array(z.union([z.cidrv4(), z.cidrv6()])).optional(),
+  /** Present if some devices get only public names, and the cluster's `names` that a sign-in needs. */
+  restricted: z.strictObject({ clients: z.array(z.cidrv4()), names: z.array(fullName) }).optional(),
   forwards: z.array(
     z.strictObject({
       domain: dnsName,
@@ -56,6 +58,9 @@ export const RESOLVER_PORT = 61_053;
 
 /** The loopback port of the processes that translate the answers of forwarded domains. */
 export const TRANSLATOR_PORT = 61_054;
+
+/** Like {@link RESOLVER_PORT}, for the restricted clients. dnsmasq cannot answer clients differently, so they have their own. */
+export const RESTRICTED_PORT = 61_055;
 
 /** The resolver's address at every gateway. It equals core's `DEVICE_RESOLVER_ADDRESS`, and belongs to no interface. */
 export const RESOLVER_ADDRESS = "198.19.0.53";

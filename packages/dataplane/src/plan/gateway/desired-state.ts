@@ -5,7 +5,7 @@ import type { NetworkFaultCode, SiteReport } from "../contract/gateway-report.ts
 import { hostFactsOf } from "../contract/host-facts.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import { RESOLVER_PORT, TRANSLATOR_PORT } from "../contract/resolver.ts";
+import { RESOLVER_PORT, RESTRICTED_PORT, TRANSLATOR_PORT } from "../contract/resolver.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { type DesiredAddress, type DesiredKernel, type DesiredObjects, merged } from "../desired/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../desired/desired-from-plan.ts";
@@ -111,7 +111,7 @@ function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfi
   // A lost route outdates no flow. The ruleset holds the flow's packets back until the route returns.
   const lasting = reported.filter(({ code }) => code !== "no_route");
   const facts = hostFactsOf({ ...site, faults: lasting, exit_policy: config.exitPolicy });
-  const resolver = plan.resolver && resolverAddresses(routes, hostInfo, plan.resolver.former_lans, config.dnsLans);
+  const resolver = plan.resolver && resolverAddresses(routes, hostInfo, plan.resolver, config.dnsLans);
   const routers = lanRoutersOf(routes, hostInfo);
   const shared = {
     resolver,
@@ -134,7 +134,7 @@ function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfi
         resolver,
         hasGuard: hasTraffic(plan),
       }),
-    returnPath: config.hasInnerNamespace ? keptTable(routes, config) : undefined,
+    returnPath: config.hasInnerNamespace ? keptTable(routes, hostInfo, config) : undefined,
     // Do not store the routes to devices, because they come and go with the plan.
     exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),
     expectedRoutes: expectedRoutesOf(networks, hostInfo),
@@ -284,7 +284,7 @@ function hostSysctls(
   const isShort = replacedUdpTimeout(hasExits, hostInfo, config) !== undefined;
   const reservedPorts = withReservedPorts(hostInfo.baseSysctl(RESERVED_PORTS) ?? "", [
     ...ownPorts.map(({ port }) => port),
-    ...(resolver === undefined ? [] : [RESOLVER_PORT, TRANSLATOR_PORT]),
+    ...(resolver === undefined ? [] : [RESOLVER_PORT, TRANSLATOR_PORT, RESTRICTED_PORT]),
   ]);
   const settings = [
     ...[...switches, ...CONNTRACK_ACCOUNTING].map((path) => ({ path, value: "1" })),

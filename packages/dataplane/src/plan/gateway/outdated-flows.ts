@@ -4,7 +4,7 @@ import type { TrackedFlow, Tuple } from "../../base/linux/netlink/conntrack.ts";
 import { type Carried, decide, isDevice, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/host-facts.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
-import { DNS_PORT, RESOLVER_PORT } from "../contract/resolver.ts";
+import { DNS_PORT, RESOLVER_PORT, RESTRICTED_PORT } from "../contract/resolver.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
 import type { HostRoute } from "../desired/host-info.ts";
 import { ENTRY_ROLE, EXIT_ROLE, LABEL, MAPPED_DEVICE_MARK, VETH_ZONE } from "../desired/mark.ts";
@@ -143,8 +143,8 @@ function outdatedOnHost(context: FlowContext): FlowTest {
     // Keep established TCP entries. Pegasus resets the connections that it may no longer carry, and the resets need the
     // entry.
     if (original.protocol === PROTOCOLS.tcp && entry.hasSeenReply) return false;
-    if (original.port === DNS_PORT && reply.sourcePort === RESOLVER_PORT)
-      return context.resolver?.taken.some(({ address }) => isSame(address, original.destination)) ?? true;
+    if (original.port === DNS_PORT && (reply.sourcePort === RESOLVER_PORT || reply.sourcePort === RESTRICTED_PORT))
+      return !isRedirectedAlike(entry, context.resolver);
     if (entry.isExpected || entry.hasLabel(LABEL.ofInterface)) return false;
     if (entry.hasLabel(LABEL.device) && !isDevice(table, original.source) && !isDevice(table, reply.source))
       return true;
@@ -177,6 +177,14 @@ function outdatedOnHost(context: FlowContext): FlowTest {
     const answer = { ...reply, destination: original.source, port: original.sourcePort };
     return isCaptured(answer) && (isBetweenSites || !entry.hasLabel(LABEL.outside));
   };
+}
+
+/** Whether a new query would reach the same resolver as this redirected query. */
+function isRedirectedAlike({ original, reply }: TrackedFlow, resolver: ResolverAddresses | undefined): boolean {
+  if (resolver === undefined || resolver.taken.some(({ address }) => isSame(address, original.destination)))
+    return false;
+  const isRestricted = resolver.restricted.some((client) => isInCidr(client, original.source));
+  return isRestricted === (reply.sourcePort === RESTRICTED_PORT);
 }
 
 /** Whether a device sees a client of this site under the address form, real or mapped, that a new flow would get. */

@@ -154,6 +154,24 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     expect(await site.ask("laptop", `tcp ${FIXED} 7000`)).not.toBe(LAPTOP);
   });
 
+  test("gives a restricted device only public names and the plan's exceptions, even on an open flow", async () => {
+    const ask = (question: string, answer: string) => expectAnswer("laptop", FIXED, question, answer);
+    const onOneFlow = `-b ${LAPTOP}#5353 ${WIKI}`;
+    await ask(onOneFlow, "10.71.3.20");
+    await apply({ restricted: { clients: [`${LAPTOP}/32`], names: ["dc.corp.example", "docs.arctic.internal"] } });
+    for (const question of [onOneFlow, `${WIKI} +tcp`, "files.corp.example", "_ldap._tcp.corp.example SRV"])
+      await ask(question, "NXDOMAIN");
+    for (const address of ["10.71.3.10", "10.72.0.9"]) await ask(`-x ${address}`, "NXDOMAIN");
+    for (const name of ["www.public.test", "wiki.public.test", "a.apps.public.test"]) await ask(name, "192.0.2.80");
+    await ask("dc.corp.example", "10.71.3.10");
+    await ask("docs.arctic.internal +tcp", "10.71.3.20");
+    await expectAnswer("server", GATEWAY, WIKI, "10.71.3.20");
+    expect(await dig("server", `${GATEWAY} -p 61055`, "www.public.test")).toBe("no answer");
+    await apply();
+    await ask(onOneFlow, "10.71.3.20");
+    await expect.poll(resolverPids, { timeout: 30_000 }).toHaveLength(PROCESSES);
+  });
+
   test("serves a further LAN only if the host's setting lists it", async () => {
     const addresses = async (verb: string) => {
       for (const [place, number] of [

@@ -2,6 +2,7 @@
 
 import { formatCidr } from "@arctic/core/cidr";
 import { type Cidr, type IpAddress, isInCidr, parseCidr } from "../../../base/addresses/cidr.ts";
+import type { PlanResolver } from "../../contract/resolver.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import type { HostInfo } from "../../desired/host-info.ts";
 import { addressesOn, isForeignLink } from "../../desired/host-links.ts";
@@ -25,13 +26,15 @@ export interface ResolverAddresses {
   readonly uplinks: ReadonlySet<string>;
   /** The clients that are served, apart from devices. */
   readonly lans: readonly Cidr[];
+  /** The devices that get only public names. */
+  readonly restricted: readonly Cidr[];
 }
 
 /** A former LAN may be on the host's only interface, as its network was. A further LAN never opens an uplink. */
 export function resolverAddresses(
   table: RouteTable,
   host: HostInfo,
-  formerLans: readonly string[] = [],
+  { former_lans: formerLans = [], restricted }: Pick<PlanResolver, "former_lans" | "restricted"> = {},
   furtherLans: readonly string[] = [],
 ): ResolverAddresses {
   const former = formerLans.flatMap((text) => parseCidr(text) ?? []).map((real) => ({ real, seen: real }));
@@ -57,6 +60,7 @@ export function resolverAddresses(
     target: [...inLans, ...all].find(({ address }) => address.family === 4)?.address,
     uplinks,
     lans,
+    restricted: restricted?.clients.flatMap((text) => parseCidr(text) ?? []) ?? [],
   };
 }
 

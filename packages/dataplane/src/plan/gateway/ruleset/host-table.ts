@@ -13,6 +13,7 @@ import { lookupsFrom } from "../routing/route-lookups.ts";
 import { DEVICE_GUARD, deviceParts } from "./devices.ts";
 import { errorSourceChains } from "./error-sources.ts";
 import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
+import { internetIpv6Parts } from "./internet-ipv6.ts";
 import { lanRouterParts, type RoutedLan } from "./lan-routers.ts";
 import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
 import { lanMasqueradeStep, ownAddresses, ownNetworkParts } from "./own-networks.ts";
@@ -76,6 +77,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(devicePort));
   if (ruleset.resolver !== undefined) parts.push(resolverParts(ruleset.resolver, hasDevices));
   if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
+  parts.push(...[internetIpv6Parts(table, hostInfo) ?? []].flat());
   return staged(parts, config, bystanderExemptions(links));
 }
 
@@ -83,19 +85,22 @@ export function hostTable(ruleset: HostRuleset): TableParts {
 export const relayTable = (config: HostConfig): TableParts => staged([{ sets: [], chains: stunSteps(config) }], config);
 
 /**
- * The table that survives a firewall reload. Undefined if the host has no exits, no devices and no resolver.
+ * The table that survives a firewall reload. Undefined if the host has no exits, no devices, no resolver and no
+ * clients that a rule sends to the internet.
  *
  * Only services get the answer guard, which drops answers for two minutes after a request, even if the plan changes
  * meanwhile. Rules do not need it, because the host captures all packets to their clients.
  */
-export function keptTable(table: RouteTable, config: HostConfig): TableParts | undefined {
+export function keptTable(table: RouteTable, hostInfo: HostInfo, config: HostConfig): TableParts | undefined {
   const parts = [
     ...(needsReturnPath(table) ? [RETURN_PATH] : []),
     ...(table.serviceExits.length > 0 ? [ANSWER_GUARD] : []),
     ...(table.access?.devices === undefined ? [] : [DEVICE_GUARD]),
     ...(table.hasResolver ? [RESOLVER_GUARD] : []),
+    ...[internetIpv6Parts(table, hostInfo) ?? []].flat(),
   ];
-  return parts.length === 0 ? undefined : staged(parts, config);
+  const { forward = [] } = bystanderExemptions(hostInfo.links);
+  return parts.length === 0 ? undefined : staged(parts, config, { forward });
 }
 
 /** Whether requests come out of the veth: requests of exits, or requests from devices to mapped addresses. */

@@ -3,7 +3,7 @@
  * and these steps decide which clients reach it.
  */
 import { formatAddress, type IpAddress } from "../../../base/addresses/cidr.ts";
-import { CLIENT_SET, DNS_PORT, RESOLVER_ADDRESS, RESOLVER_PORT } from "../../contract/resolver.ts";
+import { CLIENT_SET, DNS_PORT, RESOLVER_ADDRESS, RESOLVER_PORT, RESTRICTED_PORT } from "../../contract/resolver.ts";
 import { isPlainName } from "../../desired/host-links.ts";
 import type { TableParts } from "../../nftables/nft.ts";
 import { expiring, FAMILIES, FAMILY, intervalSet, setOf } from "../../nftables/nft-objects.ts";
@@ -13,25 +13,23 @@ import { step } from "./stages.ts";
 
 const TCP_OR_UDP = "meta l4proto { tcp, udp }";
 
+const TO_RESOLVER = `${TCP_OR_UDP} th dport { ${RESOLVER_PORT}, ${RESTRICTED_PORT} }`;
+const FROM_RESTRICTED = `iifname ${DEVICE_NAME} ip saddr @dns_restricted4`;
+
 /** Matches a client's packet that has been redirected to the resolver. */
-export const REDIRECTED_QUERY = `${TCP_OR_UDP} th dport ${RESOLVER_PORT} ct status dnat`;
+export const REDIRECTED_QUERY = `${TO_RESOLVER} ct status dnat`;
+
+const GUARD_RULES = [`${TO_RESOLVER} iifname != "lo" ct status dnat return`, `${TO_RESOLVER} iifname != "lo" drop`];
 
 /**
- * Closes the resolver's port, except to the host itself and to redirected queries. The table that survives a flush also
+ * Closes the resolver's ports, except to the host itself and to redirected queries. The table that survives a flush also
  * has this step, so the resolver is not open while the main table is missing.
  */
-export const RESOLVER_GUARD: TableParts = {
-  sets: [],
-  chains: [
-    step("resolver_guard", [
-      `${TCP_OR_UDP} th dport ${RESOLVER_PORT} iifname != "lo" ct status dnat return`,
-      `${TCP_OR_UDP} th dport ${RESOLVER_PORT} iifname != "lo" drop`,
-    ]),
-  ],
-};
+export const RESOLVER_GUARD: TableParts = { sets: [], chains: [step("resolver_guard", GUARD_RULES)] };
 
 /** Builds the steps that redirect port 53. Pure. */
-export function resolverParts({ served, target, uplinks, lans }: ResolverAddresses, hasDevices: boolean): TableParts {
+export function resolverParts(addresses: ResolverAddresses, hasDevices: boolean): TableParts {
+  const { served, target, uplinks, lans, restricted } = addresses;
   const ends = [
     ...served.map(({ address }) => ({ dialled: formatAddress(address), address })),
     ...(target === undefined ? [] : [{ dialled: RESOLVER_ADDRESS, address: target }]),
@@ -40,7 +38,10 @@ export function resolverParts({ served, target, uplinks, lans }: ResolverAddress
   const ofDevices = [
     ...(target === undefined
       ? []
-      : forClients(RESOLVER_ADDRESS, target).map((rule) => `iifname ${DEVICE_NAME} ${rule}`)),
+      : [
+          `${FROM_RESTRICTED} ${redirection(RESOLVER_ADDRESS, target, RESTRICTED_PORT)}`,
+          ...forClients(RESOLVER_ADDRESS, target).map((rule) => `iifname ${DEVICE_NAME} ${rule}`),
+        ]),
     // The rules decide about a device's packets to the host's other addresses.
     `iifname ${DEVICE_NAME} return`,
     "ip saddr @devices4 return",
@@ -59,12 +60,14 @@ export function resolverParts({ served, target, uplinks, lans }: ResolverAddress
       "resolver_own_queries",
       ends.map(({ dialled, address }) => redirection(dialled, address)),
     ),
+    // The first rule ends the flows that a device has opened before it was restricted.
+    step("resolver_guard", [`${FROM_RESTRICTED} ${TCP_OR_UDP} th dport ${RESOLVER_PORT} drop`, ...GUARD_RULES]),
   ];
   const sets = FAMILIES.flatMap((family) => [
     intervalSet("dns_lans", family, lans),
     setOf(`${CLIENT_SET}${family}`, `${FAMILY[family].type}; ${expiring("1d")}`, []),
   ]);
-  return { sets, chains: [...chains, ...RESOLVER_GUARD.chains] };
+  return { sets: [...sets, intervalSet("dns_restricted", 4, restricted)], chains };
 }
 
 /** Notes the client in a rule of its own, so that a full set does not stop the redirection. */
@@ -76,8 +79,8 @@ function forClients(dialled: string, target: IpAddress): string[] {
   ];
 }
 
-function redirection(dialled: string, target: IpAddress): string {
+function redirection(dialled: string, target: IpAddress, port: number = RESOLVER_PORT): string {
   const { ip } = FAMILY[target.family];
   const host = target.family === 4 ? formatAddress(target) : `[${formatAddress(target)}]`;
-  return `${ip} daddr ${dialled} ${TCP_OR_UDP} th dport ${DNS_PORT} dnat ${ip} to ${host}:${RESOLVER_PORT}`;
+  return `${ip} daddr ${dialled} ${TCP_OR_UDP} th dport ${DNS_PORT} dnat ${ip} to ${host}:${port}`;
 }

@@ -154,6 +154,13 @@ export const STAGES = [
     shortCuts: { intoVeth: ["clear_marks", "lan_answered", "device_forward"] },
   },
   {
+    name: "forward_internet",
+    hook: "forward",
+    type: "filter",
+    priority: FIRST + 1,
+    steps: [BYSTANDERS, "internet_ipv6"],
+  },
+  {
     name: "forward_last",
     hook: "forward",
     type: "filter",

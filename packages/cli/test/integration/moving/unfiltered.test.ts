@@ -1,0 +1,79 @@
+import { writeFileSync } from "node:fs";
+import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
+import { reportWith } from "@arctic/testkit/doubles/scripted-dataplane.ts";
+import { afterAll, beforeAll, expect, test, vi } from "vitest";
+
+vi.setConfig({ testTimeout: 120_000 });
+
+let office: Office;
+
+const ok = (line: string) => office.founder.ok(line);
+
+async function check(ends: string): Promise<string> {
+  const { code, stdout } = await office.founder.run(`access check ${ends} tcp/22`);
+  return `${code} ${stdout}`;
+}
+
+beforeAll(async () => {
+  office = await startOffice(2, 2);
+  const links = [
+    { name: "lan0", is_uplink: false, addresses: ["10.1.0.1/24", "2001:db8:1::1/64"] },
+    { name: "lan1", is_uplink: false, addresses: ["10.1.1.1/24", "2001:db8:2::1/64"] },
+    { name: "lan2", is_uplink: false, addresses: ["10.1.2.1/24"] },
+  ];
+  Object.assign(office.dataplanes[0] ?? {}, { report: reportWith([], { links }) });
+  Object.assign(office.dataplanes[1] ?? {}, { report: reportWith(["10.2.0.1/24"]) });
+  await ok("networks add 10.1.1.0/24 --peer peer-0 --name servers --group inside");
+  await ok("networks add 10.2.0.0/24 --peer peer-1 --name north");
+  await vi.waitUntil(async () => (await check("10.1.0.9 10.1.2.5")).startsWith("0 not filtered"), { timeout: 30_000 });
+});
+afterAll(() => office.remove());
+
+test.each([
+  ["10.1.0.9 10.1.0.10", /^0 not filtered by Arctic: both ends are in hq/],
+  ["hq servers", /^0 not filtered by Arctic: hq and servers are both behind peer-0/],
+  ["10.1.0.9 198.51.100.7", /^0 not filtered by Arctic: .* leaves at peer-0/],
+  ["hq north", /^1 not allowed/],
+  ["10.1.0.9 10.9.0.7", /^1 not allowed/],
+])("access check %s", async (ends, verdict) => expect(await check(ends)).toMatch(verdict));
+
+test("the API and the matrix say that Arctic does not filter two networks of one gateway", async () => {
+  const verdict = await office.client.checkAccess({ source: "hq", destination: "servers", port: "icmp" });
+  expect(verdict).toMatchObject({ is_allowed: true, is_unfiltered: true, rules: [] });
+  expect(await ok("access matrix")).toMatch(/^hq +servers +not filtered by Arctic/m);
+  expect(await ok("access matrix --from 10.1.0.9 --to 10.1.0.10")).toMatch(/^hq +hq +not filtered by Arctic/m);
+  expect(await ok("access matrix")).not.toContain("north");
+});
+
+test.each(["servers", "hq", "10.1.1.5", "peer-0.gateway"])("a rule from hq to %s is refused", async (to) => {
+  const { code, stderr } = await office.founder.run(`access allow --from hq --to ${to}`);
+  expect([code !== 0, stderr]).toEqual([true, expect.stringContaining("can have no effect")]);
+});
+
+test.each(["servers,north", "inside", "all"])("a rule from hq to %s has an effect, or may gain one", async (to) => {
+  expect((await office.founder.run(`access allow --from hq --to ${to} --dry-run`)).code).toBe(0);
+});
+
+test("a stored rule without an effect blocks no other change, and can be narrowed but not widened", async () => {
+  await ok("networks add 10.3.0.0/24 --peer peer-1 --name lab");
+  await ok("access allow --name old --from hq --to lab,servers --ports tcp/22");
+  await ok("networks update lab --peer peer-0 --yes");
+  await ok("access update old --description kept");
+  await ok("access update old --to lab");
+  writeFileSync(office.at("export.yaml"), await ok("compose export"));
+  await ok(`compose apply ${office.at("export.yaml")} --yes`);
+  expect((await office.founder.run("access update old --ports tcp/23")).stderr).toContain("can have no effect");
+  await ok("access delete old --yes");
+});
+
+test("a rule to the IPv4 internet takes the IPv6 uplink from its clients' interface", async () => {
+  await ok("networks add 2001:db8:1::/64 --peer peer-0 --name hq6");
+  await ok("networks add 2001:db8:2::/64 --peer peer-0 --name servers6");
+  await ok("networks add 0.0.0.0/0 --peer peer-1 --name internet");
+  await ok("access allow --from hq --to internet --ports https");
+  expect(await check("hq6 2001:db8:ff::1")).toMatch(/^1 not allowed: .* the rule hq-to-internet/);
+  expect(await check("servers6 2001:db8:ff::1")).toMatch(/^0 not filtered/);
+  expect(await check("hq6 servers6")).toMatch(/^0 not filtered/);
+  expect(await check("hq servers")).toMatch(/^0 not filtered/);
+  expect(await check("hq 198.51.100.7")).toMatch(/^1 not allowed/);
+});
