@@ -9,7 +9,7 @@ import { isDeepStrictEqual } from "node:util";
 import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { PROBES } from "@arctic/testkit/probes/probes.ts";
 import { type Cluster, formCluster, PROGRAMS } from "./cluster.ts";
-import { AGENT_SETTINGS, ownerAt } from "./devices/owner.ts";
+import { AGENT_SETTINGS, type Owner, ownerAt } from "./devices/owner.ts";
 import { type Tunnels, tunnelsOf } from "./devices/tunnels.ts";
 import { type ExpectedRecord, expectedRecordsOf, wrongRecordsOf } from "./flow-log.ts";
 import {
@@ -26,8 +26,9 @@ import {
 } from "./judge.ts";
 import { type History, type Step, setupText, stepText } from "./model/history.ts";
 import { type Host, PORT, type Setup } from "./model/layout.ts";
-import { EMPTY, type State } from "./model/state.ts";
+import { EMPTY, networkNamed, type State } from "./model/state.ts";
 import { wrongAddressesUntil } from "./names/answers.ts";
+import { wrongAnswersToPhone } from "./names/leavers.ts";
 import { MANNERS, type Manner, type Operator, operatorOf, type Previews } from "./operator.ts";
 import { wrongPreviews } from "./previews.ts";
 import { newFlows, type Outcome, type Outcomes, type Probe, runningFlows } from "./probes.ts";
@@ -61,6 +62,7 @@ interface Stage {
   readonly plain: { readonly sites: Sites; readonly probes: Call; readonly apply: (state: State) => Promise<void> };
   readonly tunnels: Tunnels;
   readonly operator: Operator;
+  readonly owner: Owner | undefined;
   readonly sentPackets: () => Promise<Packet[]>;
 }
 
@@ -152,7 +154,7 @@ async function makeStage(setup: Setup, sites: Sites, plainSites: Sites): Promise
   const owner = enrolling && (await ownerAt(sites, cluster, enrolling));
   const tunnels = tunnelsOf(sites);
   const operator = operatorOf(cluster, tunnels, sites.folder, owner);
-  return { setup, plain, tunnels, operator, sentPackets, arctic: { sites, probes, cluster } };
+  return { setup, plain, tunnels, operator, owner, sentPackets, arctic: { sites, probes, cluster } };
 }
 
 /** Removes what the last history has left. */
@@ -231,6 +233,9 @@ async function playStep(
     const inquiries = inquiriesOf(now, probes, seen.outcomes, history.seed * 100 + at);
     differences.push(...(await wrongAnswersUntil(arctic.cluster, inquiries, isOverdue)));
     differences.push(...(await wrongAddressesUntil(arctic.sites, setup, state, meteredEndsAt)));
+    const namesEndAt = Math.max(endsAt, performance.now() + options.settleLimitMs);
+    differences.push(...(await wrongAnswersToPhone(arctic.sites, now, stage.owner, namesEndAt)));
+    if (at === 0) differences.push(...(await acceptedRulesWithinSite(arctic.cluster, state)));
   }
   if (differences.length === 0 && at === history.steps.length - 1)
     differences.push(...(await wrongRecordsUntil(stage, expectedRecordsOf(now, probes, seen.outcomes), isOverdue)));
@@ -291,6 +296,13 @@ async function settle(
     // On a busy machine, the routers may have been too slow for their short wait.
     if (look === LEAST_LOOKS - 1) expected = await betweenRouters(plain.probes, [...probes, ...flows], 200);
   }
+}
+
+/** A rule between two networks of one gateway could not be enforced, so it must be refused. */
+async function acceptedRulesWithinSite(cluster: Cluster, state: State): Promise<string[]> {
+  if (networkNamed(state, "guests") === undefined) return [];
+  const line = "access allow --from guests --to a --ports icmp --dry-run";
+  return (await cluster.run(line)).code === 0 ? [`arctic ${line} accepts a rule that can have no effect`] : [];
 }
 
 /** Repeats the questions with wrong answers: a peer may not yet have heard of the step. */

@@ -31,9 +31,9 @@ function recordsOfProbe(now: Situation, probe: Probe, outcome: Outcome = {}): Ex
   // The log shows a mapped server's two addresses alike, so only the probe to the mapped address is judged.
   const isToMachine = to.type === "machine" && destination.startsWith(prefixOf(setup, state, to.lan));
   if (!isToMachine && to.type !== "served" && to.type !== "web") return [];
-  // `access check` is asked about exactly the probes that Arctic carried, or that the rules refused.
+  // `access check` has a verdict for exactly the probes that Arctic carried, or that the rules refused.
   const inquiry = inquiryOf(now, "access check", probe, outcome);
-  if (inquiry === undefined) return [];
+  if (inquiry === undefined || inquiry.verdict === "unfiltered") return [];
   const client = inquiry.question.request.source;
   const isCarried = inquiry.verdict === "passes";
   if (!isCarried) return setup.hosts.map(({ name }) => ({ probe, gateway: name, client, isCarried }));

@@ -5,6 +5,7 @@ import type { Configuration } from "../gateway/configurations.ts";
 import {
   addressIn,
   connectedLans,
+  familyOf,
   HOST,
   HOST_CONFIGURATIONS,
   type Lan,
@@ -20,6 +21,7 @@ import {
   gatewaysOf,
   hasAddress,
   internetClients,
+  losesIpv6Uplink,
   networkNamed,
   permissionsOf,
   SERVICES,
@@ -43,7 +45,7 @@ export type Expected = readonly [Outcomes, Outcomes, Outcomes];
 export interface Inquiry {
   readonly probe: Probe;
   readonly question: Question;
-  readonly verdict: "passes" | "fails";
+  readonly verdict: "passes" | "fails" | "unfiltered";
 }
 
 /** The host number of the configuration `snat`. */
@@ -185,20 +187,21 @@ export function isOnMeteredPath({ setup, state }: Situation, probe: Probe): bool
   return setup.hosts.some(({ name, isMetered }) => isMetered && (name === probe.place || sites.includes(siteOf(name))));
 }
 
-/** False if the client's site has its own route to this public address. */
-function isThroughArctic({ from, to, source = "" }: Probe, state: State): boolean {
+/** False within a site, and if the client's site has its own route to this public address. */
+export function isThroughArctic({ from, to, source = "" }: Probe, state: State): boolean {
+  if (to.type === "neighbour") return false;
   return (
     "lan" in to || internetClients(state).some((one) => one.network.name === from?.name && hasAddress(one, source))
   );
 }
 
-/** Draws questions about probes, with equal numbers of probes that passed and probes that failed. */
+/** Draws questions about probes, with equal numbers of probes for each verdict. */
 export function inquiriesOf(now: Situation, probes: readonly Probe[], seen: Outcomes, seed: number): Inquiry[] {
   const random = createRandom(seed);
   const shuffled = probes.map((probe) => ({ probe, rank: random.next() })).sort((a, b) => a.rank - b.rank);
   return (["access check", "trace"] as const).flatMap((command) => {
     const all = shuffled.flatMap(({ probe }) => inquiryOf(now, command, probe, seen[probe.name]) ?? []);
-    return ["passes", "fails"].flatMap((verdict) =>
+    return ["passes", "fails", "unfiltered"].flatMap((verdict) =>
       all.filter((one) => one.verdict === verdict).slice(0, QUESTIONS_PER_STEP[command]),
     );
   });
@@ -214,21 +217,32 @@ export function inquiryOf(
   const { setup, state } = now;
   const { from, to, kind, destination, port, source = "" } = probe;
   if (from === undefined || (kind !== "tcp" && kind !== "udp" && kind !== "icmp")) return undefined;
-  const verdict = outcome.isAnswered === true ? "passes" : "fails";
+  const isOutside = !isThroughArctic(probe, state);
+  const verdict = isOutside ? verdictOutside(state, probe, from) : outcome.isAnswered === true ? "passes" : "fails";
   const peer = from.device?.gateway ?? activeGateway(state, from.site);
-  if (!isThroughArctic(probe, state) || peer === state.failure?.gateway) return undefined;
+  if (verdict === undefined || peer === state.failure?.gateway) return undefined;
   // Only the exit's firewall knows which ports of its public address it forwards.
   if (to.type === "public-address" && port !== PORT.other) return undefined;
-  if (command === "access check" && verdict === "fails" && mayFailElsewhere(now, probe, from)) return undefined;
+  if (command === "access check" && verdict === "fails" && !isOutside && mayFailElsewhere(now, probe, from))
+    return undefined;
   // Rules, and therefore questions, identify a client by its mapped address.
   const known = networkNamed(state, from.name) === undefined ? from.real : prefixOf(setup, state, from);
   if (setup.hasSameAddresses && known === from.real && from.site !== "b" && from.link === "lan0") return undefined;
-  const request = { source: known + source.slice(from.real.length), destination, protocol: kind };
+  const isMapped = to.type === "neighbour" && networkNamed(state, to.lan.name)?.isMapped === true;
+  const server = isMapped ? destination.replace(to.lan.real, to.lan.mapped) : destination;
+  const request = { source: known + source.slice(from.real.length), destination: server, protocol: kind };
   return {
     probe,
     verdict,
     question: { command, peer, request: { ...request, ...(port === undefined ? {} : { port }) } },
   };
+}
+
+/** Arctic must say that it does not filter such a probe of a named LAN, unless it refuses the LAN's IPv6. */
+function verdictOutside(state: State, { to, destination }: Probe, from: Lan): Inquiry["verdict"] | undefined {
+  if (from.device !== undefined || networkNamed(state, from.name) === undefined) return undefined;
+  if (to.type !== "web") return to.type === "neighbour" ? "unfiltered" : undefined;
+  return familyOf(destination) === 6 && losesIpv6Uplink(state, from) ? "fails" : "unfiltered";
 }
 
 /**

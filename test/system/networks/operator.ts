@@ -5,7 +5,7 @@ import { parse, stringify } from "yaml";
 import type { Cluster } from "./cluster.ts";
 import type { Lockout, Owner } from "./devices/owner.ts";
 import type { Tunnels } from "./devices/tunnels.ts";
-import { commandsBetween, OWNER } from "./model/commands.ts";
+import { commandsBetween, OWNER, ruleInFile } from "./model/commands.ts";
 import { isDevice } from "./model/layout.ts";
 import { withServerNames } from "./model/names.ts";
 import { isResolved, type Rule, type State } from "./model/state.ts";
@@ -46,13 +46,9 @@ export function operatorOf(cluster: Cluster, tunnels: Tunnels, folder: string, o
 
   const applyRules = async (rules: readonly Rule[]) => {
     const { stdout } = await cluster.run("compose export");
-    const access = rules.map(({ isProxied, ports, ...rule }) => ({
-      ...rule,
-      from: rule.from.map(withPhoneName),
-      to: rule.to.map(withPhoneName),
-      ports: ports.split(","),
-      proxy: isProxied,
-    }));
+    const access = rules.map((rule) =>
+      ruleInFile({ ...rule, from: rule.from.map(withPhoneName), to: rule.to.map(withPhoneName) }),
+    );
     writeFileSync(`${folder}/cluster.yaml`, stringify({ ...parse(stdout), access }));
     const preview = await previewOf(`compose diff ${folder}/cluster.yaml --prune`);
     await cluster.arctic(`compose apply ${folder}/cluster.yaml --prune --yes`);

@@ -3,9 +3,9 @@
  * as a person does, and uses none of the product's code. Pure.
  */
 import { BlockList } from "node:net";
-import { mayFailElsewhere, sitesOnPath } from "./judge.ts";
-import { familyOf, type Lan, type Setup, siteOf } from "./model/layout.ts";
-import { INTERNET, type State } from "./model/state.ts";
+import { isThroughArctic, mayFailElsewhere, sitesOnPath } from "./judge.ts";
+import { addressIn, familyOf, HOST, type Lan, lansOf, type Setup, siteOf } from "./model/layout.ts";
+import { INTERNET, losesIpv6Uplink, type State } from "./model/state.ts";
 import { newFlows, type Outcomes, type Probe } from "./probes.ts";
 
 export interface Preview {
@@ -40,7 +40,13 @@ export function wrongPreviews(setup: Setup, before: Seen, after: Seen, previews:
     // No probe is sent in the empty cluster, so it is unknown what such a site's uplink lets through.
     if (probe.to.type === "web" && !hasNat(setup, from) && [before, after].some(({ outcomes }) => !outcomes)) return [];
     if (mayFail && !was && !is) return [];
-    return wrongClaimAbout(setup, probe, from, was, is, previews) ?? [];
+    const isToIpv6Web = probe.to.type === "web" && familyOf(probe.destination) === 6;
+    if (!isToIpv6Web || !states.some((state) => losesIpv6Uplink(state, from)))
+      return wrongClaimAbout(setup, probe, from, was, is, previews) ?? [];
+    // The line about the IPv6 uplink names the LAN's IPv4 network. The lines of a rule for IPv6 do not know of that line.
+    if (states.some((state) => isThroughArctic(probe, state))) return [];
+    const lan = lansOf(setup).find(({ machine, real }) => machine === from.machine && familyOf(real) === 4) as Lan;
+    return wrongClaimAbout(setup, { ...probe, source: addressIn(lan.real, HOST.main) }, lan, was, is, previews) ?? [];
   });
 }
 

@@ -47,6 +47,8 @@ export interface Probe {
 
 type Target =
   | { readonly type: "machine" | "served" | "real-address"; readonly lan: Lan }
+  /** A machine at the client's own site. */
+  | { readonly type: "neighbour"; readonly lan: Lan }
   | { readonly type: "gateway"; readonly lan: Lan; readonly gateway: Gateway }
   | { readonly type: "web" | "public-lan" | "public-address" | "local" };
 
@@ -74,6 +76,12 @@ const FLOW_PAIRS = [
   ["c", "b"],
   ["guests", "inner"],
   ["a", "c"],
+] as const;
+const NEIGHBOURS = [
+  ["a", "a"],
+  ["a-v6", "a-v6"],
+  ["a", "guests"],
+  ["guests", "a"],
 ] as const;
 const DEVICE_FLOWS = [
   ["laptop", "a"],
@@ -190,7 +198,24 @@ export function newFlows(setup: Setup, state: State): Probe[] {
     ];
   });
   const comparable = ofDevices.filter((probe) => isComparable(setup, state, probe));
-  return [...fromMachines, ...fromGateways, ...forged, ...lent, ...comparable, ...localProbes(setup, state)];
+  return [
+    ...fromMachines,
+    ...fromGateways,
+    ...forged,
+    ...lent,
+    ...comparable,
+    ...localProbes(setup, state),
+    ...neighbourProbes(setup),
+  ];
+}
+
+/** Traffic within one LAN, and between two LANs of one gateway. */
+function neighbourProbes(setup: Setup): Probe[] {
+  return NEIGHBOURS.flatMap(([near, far]) => {
+    const lan = lanNamed(setup, far);
+    const server: Server = { destination: addressIn(lan.real, HOST.outsidePart), to: { type: "neighbour", lan } };
+    return probesOf(clientIn(lanNamed(setup, near), HOST.main), server, BASIC);
+  });
 }
 
 /** What the laptop reaches without a tunnel: the machine and the router beside it, and at home the web. */

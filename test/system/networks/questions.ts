@@ -17,7 +17,7 @@ export interface Question {
 
 export interface Answer {
   /** `unknown`: a trace could not test some hop. */
-  readonly verdict: "passes" | "fails" | "unknown" | "error";
+  readonly verdict: "passes" | "fails" | "unfiltered" | "unknown" | "error";
   readonly text: string;
 }
 
@@ -46,8 +46,8 @@ async function answer({ command, peer, request }: Question): Promise<Answer> {
   if (command === "access check") {
     const { source, destination, protocol } = request;
     const port = request.port === undefined ? protocol : `${protocol}/${request.port}`;
-    const { is_allowed, reason } = await client.viaPeer(id).checkAccess({ source, destination, port });
-    return { verdict: is_allowed ? "passes" : "fails", text: reason };
+    const { is_allowed, is_unfiltered, reason } = await client.viaPeer(id).checkAccess({ source, destination, port });
+    return { verdict: is_unfiltered ? "unfiltered" : is_allowed ? "passes" : "fails", text: reason };
   }
   const { hops } = await traceBothEnds(
     {

@@ -31,6 +31,7 @@ import {
   gatewaysOf,
   internetClients,
   internetGateway,
+  losesIpv6Uplink,
   type Network,
   type Permission,
   permissionsOf,
@@ -281,6 +282,13 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       ...hidingDevices.map(({ real }) => `ip daddr ${cidrOf(real)} masquerade`),
       `ct original ip daddr ${PUBLIC[4]} masquerade`,
     ]),
+    chain(
+      "ipv6_uplink",
+      "filter hook forward priority -10",
+      connectedLans(setup, host.name)
+        .filter((lan) => losesIpv6Uplink(state, lan))
+        .map(({ link }) => `iifname "${link}" oifname != { "lan0", "guest0", "arx-0" } ip6 daddr ${PUBLIC[6]} drop`),
+    ),
     chain("forward", "filter hook forward priority -10", [
       'iifname != "arx-0" oifname != "arx-0" accept',
       // A router maps addresses by NAT, which cannot translate untracked packets. The core's stateless mapping could.
@@ -310,7 +318,7 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
       ...served.filter(isOpen).map(({ real }) => `${ipOf(real)} daddr ${cidrOf(real)} jump to_networks`),
       "meta l4proto { icmp, ipv6-icmp } jump to_networks",
       ...incoming
-        .flatMap((one) => (one.to !== "internet" && one.to.own !== undefined ? arriving(one) : []))
+        .flatMap((one) => (one.to !== "internet" && one.to.own !== undefined && one.opensGateways ? arriving(one) : []))
         .map(accept),
       "drop",
     ]),

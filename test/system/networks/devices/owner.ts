@@ -14,6 +14,8 @@ export interface Owner {
   readonly phoneName: string;
   /** Gives the phone access. Returns its file. */
   signIn(): Promise<string>;
+  /** Whether the phone still has its tunnel, but its owner has no lease. */
+  hasLapsed(): boolean;
   lockOut(how: Lockout, run: (line: string) => Promise<unknown>): Promise<void>;
 }
 
@@ -32,10 +34,13 @@ export async function ownerAt(sites: Sites, cluster: Cluster, gateway: Gateway):
   await cluster.arctic(`sign-in setup ${client} --peer ${gateway} --page-url ${PAGE_URL} ${terms}`);
   const phoneName = await person<string>("deviceName", "phone");
   let lockout: Lockout = "deleted";
+  let hasLapsed = false;
   let file = "";
   return {
     phoneName,
+    hasLapsed: () => hasLapsed,
     signIn: async () => {
+      hasLapsed = false;
       if (lockout === "blocked") await cluster.arctic(`people unblock ${phoneName}`);
       await person("signIn");
       if (lockout === "deleted") file = await person("enrol", "phone", ADDRESS);
@@ -43,6 +48,7 @@ export async function ownerAt(sites: Sites, cluster: Cluster, gateway: Gateway):
     },
     lockOut: async (how, run) => {
       lockout = how;
+      hasLapsed = how === "account disabled";
       if (how === "deleted") await run(`devices delete ${phoneName} --yes`);
       else if (how === "blocked") await run(`people block ${phoneName}`);
       else {

@@ -91,8 +91,16 @@ function ruleCommands(before: State, after: State, rule: Rule): string[] {
   if (isDeepStrictEqual(old, rule)) return [];
   const proxy = rule.isProxied === (old?.isProxied ?? true) ? "" : ` --${rule.isProxied ? "" : "no-"}proxy`;
   const { from, to } = withServerNames(after, rule);
-  const flags = `--from ${from.join()} --to ${to.join()} --ports ${rule.ports}${proxy}`;
+  // A new rule opens the gateway that it names without a flag.
+  const { opensGateways = true } = rule;
+  const opens = opensGateways === (old?.opensGateways ?? true) ? "" : ` --${opensGateways ? "" : "no-"}open-gateways`;
+  const flags = `--from ${from.join()} --to ${to.join()} --ports ${rule.ports}${proxy}${opens}`;
   return [old === undefined ? `access allow --name ${rule.name} ${flags}` : `access update ${rule.name} ${flags}`];
+}
+
+/** The rule in a compose file. It must say what {@link ruleCommands} says. */
+export function ruleInFile({ name, from, to, ports, isProxied, opensGateways }: Rule): object {
+  return { name, from, to, ports: ports.split(","), proxy: isProxied, opens_gateways: opensGateways };
 }
 
 const namesOf = ({ networks, internet }: State): string[] => [

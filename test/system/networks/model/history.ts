@@ -31,6 +31,7 @@ import {
   isResolved,
   type Network,
   networkNamed,
+  permissionsOf,
   type Rule,
   type State,
   visiblePrefix,
@@ -86,7 +87,9 @@ export function historyOf(seed: number): History {
   const ofPeople = Array<Change>(setup.isPhoneEnrolled ? 15 : 0).fill(addOrDeleteDevice);
   const changes = setup.deviceGateways === undefined ? CHANGES : [...CHANGES, ...DEVICE_CHANGES, ...ofPeople];
   const dice = diceOf(createRandom(seed + 2 ** 20).fork());
-  const steps: Step[] = [{ state: { ...firstState(dice, setup), hasNames: seed % 2 === 1 } }];
+  const steps: Step[] = [
+    { state: { ...firstState(dice, setup), hasNames: seed % 2 === 1 || setup.isPhoneEnrolled === true } },
+  ];
   while (steps.length <= STEPS) {
     const state = steps.at(-1)?.state ?? EMPTY;
     const change = state.failure !== undefined && dice.chance(0.5) ? recover : dice.pick(changes);
@@ -190,7 +193,7 @@ function firstState(dice: Dice, setup: Setup): State {
   if (setup.deviceGateways === undefined) return state;
   for (const { name } of deviceLansOf(setup)) if (dice.chance(0.8)) state = withDevice(state, setup, name);
   for (let left = 3; left > 0; left -= 1) state = addDeviceRule(dice, state, setup).state;
-  return moveLaptop(dice, state, setup).state;
+  return addGatewayRule(dice, moveLaptop(dice, state, setup).state, setup).state;
 }
 
 /** If only one of two sites with the same addresses is mapped, docs/tasks/access.md promises less than routers do. */
@@ -271,8 +274,15 @@ const addGatewayRule: Change = (dice, state, setup) => {
     to: [dice.pick(addresses)],
     ports: dice.pick(PORTS),
     isProxied: true,
+    opensGateways: true,
   };
   return { state: { ...state, rules: [...state.rules, rule] } };
+};
+
+const closeOrOpenGateway: Change = (dice, state) => {
+  const chosen = dice.pick(state.rules.filter(({ opensGateways }) => opensGateways !== undefined));
+  const rules = state.rules.map((rule) => (rule === chosen ? { ...rule, opensGateways: !rule.opensGateways } : rule));
+  return { state: { ...state, rules } };
 };
 
 /** Adds a rule from or to devices. The rule's other side has networks of any site, other devices, or the internet. */
@@ -290,6 +300,8 @@ const addDeviceRule: Change = (dice, state) => {
   const [from, to] = dice.chance(0.65) ? [devices, [...others, ...internet]] : [others, devices];
   const ports = dice.pick(PORTS);
   const rule = { name: freeRuleName(state), from, to, ports, isProxied: !/all|tcp/.test(ports) || dice.chance(0.8) };
+  // Arctic refuses a rule from a device to itself.
+  if (permissionsOf({ ...state, rules: [rule] }).length === 0) return { state };
   return { state: { ...state, rules: [...state.rules, rule] } };
 };
 
@@ -395,7 +407,8 @@ const restart: Change = (dice, state, setup) => ({
 
 const DEVICE_CHANGES = [
   addGatewayRule,
-  addGatewayRule,
+  closeOrOpenGateway,
+  closeOrOpenGateway,
   addDeviceRule,
   addDeviceRule,
   addOrDeleteDevice,

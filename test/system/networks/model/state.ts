@@ -47,6 +47,8 @@ export interface Rule {
   /** In the format of the flag `--ports`. */
   readonly ports: string;
   readonly isProxied: boolean;
+  /** Present if the rule names a gateway's address. */
+  readonly opensGateways?: boolean;
 }
 
 /**
@@ -92,6 +94,7 @@ export interface Permission {
   readonly from: Selection;
   readonly to: Selection | "internet";
   readonly ports: string;
+  readonly opensGateways: boolean;
 }
 
 /** The prefix by which other sites know a network. */
@@ -149,7 +152,12 @@ export function permissionsOf(state: State): Permission[] {
           .filter(({ network }) => isApart(network) && familyOf(network.real) === familyOf(real));
         const isOffered = site !== "b" || device !== undefined;
         const internet = isOffered && rule.to.includes(INTERNET[familyOf(real)]) ? (["internet"] as const) : [];
-        return [...servers, ...internet].map((to) => ({ from, to, ports: rule.ports }));
+        return [...servers, ...internet].map((to) => ({
+          from,
+          to,
+          ports: rule.ports,
+          opensGateways: rule.opensGateways === true,
+        }));
       }),
   );
 }
@@ -157,6 +165,12 @@ export function permissionsOf(state: State): Permission[] {
 /** Returns the clients that no longer use their site's own route to the internet. */
 export const internetClients = (state: State): Selection[] =>
   permissionsOf(state).flatMap(({ from, to }) => (to === "internet" ? [from] : []));
+
+/** Whether a rule sends IPv4 clients on this LAN's interface to the internet. No IPv6 from there may then use the uplink. */
+export const losesIpv6Uplink = (state: State, { site, link }: Lan): boolean =>
+  internetClients(state).some(
+    ({ network }) => network.site === site && network.link === link && familyOf(network.real) === 4,
+  );
 
 /** The addresses of a selection, as a site sees them. */
 export function cidrAt(site: Site, { network, isPart, own }: Selection): string {
