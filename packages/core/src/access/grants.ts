@@ -31,8 +31,8 @@ export interface Grant {
   readonly isImplied?: boolean;
 }
 
-/** Returns the ports of a gateway's address that a rule reaches without opening the gateway. */
-export type HostPorts = (address: GatewayAddress) => Match["ports"];
+/** Returns the most ports of a gateway's address that a rule can reach. `isOpened` says whether the rule opens the gateway. */
+export type HostPorts = (address: GatewayAddress, isOpened: boolean) => Match["ports"];
 
 /** What either of two compared states singles out, so that both states need an end for it. */
 export interface Landmarks {
@@ -85,7 +85,8 @@ export function grantsOf(access: Access, landmarks: Landmarks, hostPorts: HostPo
   const inLans = access.gatewayAddresses.filter(({ network }) => !network.isInternet);
   const gatewayByCidr = new Map(inLans.map((address) => [formatCidr(address.cidr), address]));
   const singledOut = inLans.filter(({ cidr }) => landmarks.gateways.has(formatCidr(cidr)));
-  return access.rules.flatMap(({ name, from: clients, to: servers, ports, opens = [] }): Grant[] => {
+  return access.rules.flatMap(({ name, from: clients, to: servers, ports, opens: asked = [] }): Grant[] => {
+    const opens = asked.filter((address) => hostPorts(address, true) === undefined);
     const from = sideOf(clients.flatMap(endsOf));
     const ends = servers.flatMap(endsOf);
     const gatewayAt = ({ cidr }: End) =>
@@ -106,7 +107,7 @@ export function grantsOf(access: Access, landmarks: Landmarks, hostPorts: HostPo
         id: `${name} ${formatCidr(address.cidr)}`,
         from,
         to: sideOf([gatewayEnd(address)]),
-        ports: commonPorts(ports, hostPorts(address)),
+        ports: commonPorts(ports, hostPorts(address, false)),
         isImplied: !named.includes(address),
       })),
     ];
@@ -123,7 +124,8 @@ function endsOfSelection(selection: Selection, { publicNetworks }: Landmarks): E
 
 /**
  * Returns the traffic that a gateway keeps off its site's own uplink: all that a rule's clients send to the rule's part of
- * the internet, and all traffic to a network with public addresses.
+ * the internet, and all traffic to a network with public addresses. A rule to the whole IPv4 internet also takes the
+ * IPv6 internet from its clients' networks.
  */
 export function capturesOf({ rules, networks }: Access): Grant[] {
   const uplinkTo = (network: Site, cidr: Cidr): End => endAt(network, cidr, "its own uplink");
@@ -138,7 +140,18 @@ export function capturesOf({ rules, networks }: Access): Grant[] {
       network?.isInternet ? uplinkTo(network, parseCidr(selector) ?? network.addresses) : [],
     );
     if (internets.length === 0) return [];
-    return [{ id: name, from: lansIn(from.flatMap(partsOf)), to: sideOf(internets), ports: undefined }];
+    const clients = from.flatMap(partsOf);
+    const grant: Grant = { id: name, from: lansIn(clients), to: sideOf(internets), ports: undefined };
+    const whole = internets.find(({ cidr }) => cidr.family === 4 && cidr.prefix === 0);
+    if (whole === undefined) return [grant];
+    const lans = [...new Set(clients.map(({ network }) => network))];
+    const ofIpv6: Grant = {
+      id: `${name} ::/0`,
+      from: lansIn(lans.map((network) => ({ network, cidr: network.addresses }))),
+      to: sideOf([uplinkTo(whole.network, { family: 6, network: 0n, prefix: 0 })]),
+      ports: undefined,
+    };
+    return [grant, ofIpv6];
   };
   const ofNetworks: Grant = {
     id: "",
