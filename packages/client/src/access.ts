@@ -2,30 +2,30 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Decider, msFromRfc3339, type PeerId, type ServiceId, type SignedRecord } from "@arctic/core";
-import { APPROVALS_REQUIRED, DEVICE_DEFAULTS, DEVICE_RANGE, type Subject } from "@arctic/core/access";
+import { APPROVALS_REQUIRED, type Subject } from "@arctic/core/access";
 import { backoffMs } from "@arctic/core/internal/base";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
 import type { CallHeaders, HttpSession, Parts } from "./http/session.ts";
-import { nameMethods } from "./names.ts";
+import { nameMethods, statementsFor } from "./names.ts";
 import { allPages } from "./pages.ts";
 import { issuedFileOf } from "./portable/issued-file.ts";
-import type { Grant, Network, NetworkInput, Rule, RuleInput } from "./schema/access.ts";
+import type { Grant } from "./schema/access.ts";
 import { type PolicyChange, policyChangesSchema } from "./schema/change-set.ts";
-import {
-  type Device,
-  type DeviceInput,
-  type DeviceSettings,
-  type DeviceWithTunnel,
-  type Failover,
-  type FailoverInput,
-  valueOfDefaults,
-  valueOfFailover,
+import type {
+  Device,
+  DeviceInput,
+  DeviceSettings,
+  DeviceWithTunnel,
+  Failover,
+  FailoverInput,
 } from "./schema/device.ts";
+import type { Network, NetworkInput } from "./schema/network.ts";
 import type { BodyOf } from "./schema/operations.ts";
 import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./schema/operations.ts";
 import type { DeviceState } from "./schema/report.ts";
 import type { Conflict, RevokedKey } from "./schema/revocation.ts";
+import type { Rule, RuleInput } from "./schema/rule.ts";
 import type { Service } from "./schema/service.ts";
 import { signInMethods } from "./sign-in.ts";
 import { changeSetRequestSchema, signSet, statementsOf, statementsOfSet } from "./signing/change-set.ts";
@@ -34,7 +34,6 @@ import {
   deviceStatements,
   dismissalStatements,
   networkStatements,
-  ruleStatements,
   type SigningFacts,
   type Statement,
   signingFactsSchema,
@@ -78,19 +77,19 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
 
   /**
    * Sends a single write, and signs its policy records if the agent asks for that.
-   * @param statementsFor returns what to sign, given the agent's facts and the value that it proposes
+   * @param statementsIn returns what to sign, given the agent's facts and the value that it proposes
    */
   const signed = <N extends OperationName>(
     name: N,
     parts: Parts,
-    statementsFor: (facts: SigningFacts, proposed: object) => readonly Statement[],
+    statementsIn: (facts: SigningFacts, proposed: object) => readonly Statement[],
     headers = extra,
   ): Promise<ReplyOf<N>> => {
     const signerFor = (asked: unknown) => {
       const details = asked as Asked | undefined;
       if (details?.subject === undefined) return undefined;
       const facts = signingFactsSchema.parse(details.facts ?? {});
-      const statements = withKnowledge(statementsFor(facts, details.value ?? {}), facts.knowledge);
+      const statements = withKnowledge(statementsIn(facts, details.value ?? {}), facts.knowledge);
       if (statements[0]?.subject !== details.subject) return undefined;
       return (by: Decider) => signSet({ ...by, after: msFromRfc3339(details.after) }, [statements]);
     };
@@ -173,9 +172,7 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
     /** Creates or replaces the network with this name. `body.name` renames the network, and its rules follow. */
     putNetwork: (name: string, network: NetworkInput) => {
       const body = withoutReadOnlyFields(OPERATIONS.putNetwork, network);
-      return signed("putNetwork", { params: { name }, body }, (facts) =>
-        networkStatements(nameOf(name), OPERATIONS.putNetwork.body.parse(body), facts),
-      );
+      return signed("putNetwork", { params: { name }, body }, statementsFor({ type: "network", name, value: body }));
     },
     deleteNetwork: (name: string) =>
       signed("deleteNetwork", { params: { name } }, ({ typed }) =>
@@ -206,8 +203,10 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
       { reinstate }: { readonly reinstate?: boolean | undefined } = {},
     ) => {
       const body = withoutReadOnlyFields(OPERATIONS.putDevice, device, nameOf(name));
-      return signed("putDevice", { params: { name }, query: { reinstate }, body }, (facts) =>
-        deviceStatements(nameOf(name), OPERATIONS.putDevice.body.parse(body), facts),
+      return signed(
+        "putDevice",
+        { params: { name }, query: { reinstate }, body },
+        statementsFor({ type: "device", name, value: body }),
       );
     },
     listRevokedKeys: (query: QueryOf<"listRevokedKeys"> = {}) => call("listRevokedKeys", { query }),
@@ -238,14 +237,10 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
     /** Replaces all device defaults. Files that were already issued do not change: see each device's `file_status`. */
     putDeviceDefaults: (defaults: DeviceSettings) => {
       const body = withoutReadOnlyFields(OPERATIONS.putDeviceDefaults, defaults);
-      return signed("putDeviceDefaults", { body }, () =>
-        just(DEVICE_DEFAULTS, valueOfDefaults(OPERATIONS.putDeviceDefaults.body.parse(body))),
-      );
+      return signed("putDeviceDefaults", { body }, statementsFor({ type: "device_defaults", value: body }));
     },
     putDeviceRange: (cidr: string) =>
-      signed("putDeviceRange", { body: { cidr } }, () =>
-        just(DEVICE_RANGE, OPERATIONS.putDeviceRange.body.parse({ cidr })),
-      ),
+      signed("putDeviceRange", { body: { cidr } }, statementsFor({ type: "device_range", value: { cidr } })),
 
     listFailovers: () => call("listFailovers"),
     /** The groups of gateways between which devices fail over. */
@@ -266,13 +261,15 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
      */
     putFailover: (name: string, failover: FailoverInput, { force = false }: { readonly force?: boolean } = {}) => {
       const body = withoutReadOnlyFields(OPERATIONS.putFailover, failover, nameOf(name));
-      return signed("putFailover", { params: { name }, query: { force }, body }, ({ public_key }) =>
-        just(`failover:${nameOf(name)}`, valueOfFailover(OPERATIONS.putFailover.body.parse(body), public_key)),
+      return signed(
+        "putFailover",
+        { params: { name }, query: { force }, body },
+        statementsFor({ type: "failover", name, value: body }),
       );
     },
     /** Returns each gateway to its own key and its own devices. The gateways may have kept the shared key. */
     deleteFailover: (name: string) =>
-      signed("deleteFailover", { params: { name } }, () => just(`failover:${nameOf(name)}`, undefined)),
+      signed("deleteFailover", { params: { name } }, statementsFor({ type: "failover", name, value: null })),
 
     listRules: (query: QueryOf<"listRules"> = {}) => call("listRules", { query }),
     /** All pages of `listRules`. */
@@ -284,12 +281,10 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
     /** Creates or replaces the access rule with this name. */
     putRule: (name: string, rule: RuleInput) => {
       const body = withoutReadOnlyFields(OPERATIONS.putRule, rule, nameOf(name));
-      return signed("putRule", { params: { name }, body }, (facts) =>
-        ruleStatements(nameOf(name), ruleBody(body), facts),
-      );
+      return signed("putRule", { params: { name }, body }, statementsFor({ type: "rule", name, value: body }));
     },
     deleteRule: (name: string) =>
-      signed("deleteRule", { params: { name } }, () => just(`rule:${nameOf(name)}`, undefined)),
+      signed("deleteRule", { params: { name } }, statementsFor({ type: "rule", name, value: null })),
     /** Checks whether a connection is allowed. `port` is a protocol with its port, such as `tcp/22` or `icmp`. */
     checkAccess: (query: QueryOf<"checkAccess">) => call("checkAccess", { query }),
     /** Returns the allowed access between each pair of networks, groups and devices. */
@@ -367,8 +362,6 @@ interface Asked {
 }
 
 const just = (subject: Statement["subject"], value: object | undefined): Statement[] => [{ subject, value }];
-
-const ruleBody = (body: unknown): RuleInput => OPERATIONS.putRule.body.parse(body);
 
 /** Returns the proposed approval. Throws ApiError if it differs from the grant in a field that the grant names. */
 function withinGrant(proposed: object, { changed_routes: _, ...grant }: Grant, endpoint: string): object {

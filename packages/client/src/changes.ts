@@ -6,10 +6,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { backoffMs } from "@arctic/core/internal/base";
 import { ApiError, ConnectionError } from "./http/error.ts";
-import type { Network, Rule } from "./schema/access.ts";
 import type { Device } from "./schema/device.ts";
 import type { ClusterEvent } from "./schema/event.ts";
+import type { Network } from "./schema/network.ts";
 import type { Peer } from "./schema/peer.ts";
+import type { Rule } from "./schema/rule.ts";
 
 /** The values that `changes` follows, by their type. */
 export interface Resources {

@@ -11,18 +11,7 @@ export type { ClientAuth, ClientOptions } from "./http/session.ts";
 export { differencesOf, settingsText } from "./portable/describe.ts";
 export { hideSecrets } from "./portable/hide-secrets.ts";
 export { type Membership, redeemTicket } from "./redeem-ticket.ts";
-export {
-  type AccessStatus,
-  type AccessVerdict,
-  inputOfNetwork,
-  inputOfRule,
-  type Network,
-  type NetworkInput,
-  networkInputSchema,
-  type Rule,
-  type RuleInput,
-  ruleInputSchema,
-} from "./schema/access.ts";
+export type { AccessStatus, AccessVerdict } from "./schema/access.ts";
 export type { Bootstrap, Bootstrapped } from "./schema/bootstrap.ts";
 export type { ChangeEffects } from "./schema/change-set.ts";
 export {
@@ -84,9 +73,11 @@ export {
   valueOfDomain,
   valueOfServer,
 } from "./schema/names.ts";
+export { inputOfNetwork, type Network, type NetworkInput, networkInputSchema } from "./schema/network.ts";
 export { type AddPeer, addPeerSchema, type Peer, type UpdatePeer, updatePeerSchema } from "./schema/peer.ts";
 export type { DeviceState, Hop, NamedEnd, Report, Trace, TraceRequest } from "./schema/report.ts";
 export type { Conflict, RevokedKey } from "./schema/revocation.ts";
+export { inputOfRule, type Rule, type RuleInput, ruleInputSchema } from "./schema/rule.ts";
 export {
   type CreateService,
   createServiceSchema,

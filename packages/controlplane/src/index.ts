@@ -31,7 +31,7 @@ export { isPublicAddress, onlyBareAddress, publicStandIn } from "./overview/publ
 export { hostIn } from "./overview/reach.ts";
 export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";
 export { differenceOf, effects, NO_EFFECTS } from "./plan/effects.ts";
-export { apply, diff, diffToStored, isChanging, type Step, selectorsOf, subjectAfter } from "./plan/planner.ts";
+export { apply, diff, diffToStored, isChanging, type Step, selectorsIn, subjectAfter } from "./plan/planner.ts";
 export { deviceRenaming, rulesNamingDevice, withGroupRenamed } from "./plan/renames.ts";
 export {
   narrowedRuleText,

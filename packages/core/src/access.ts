@@ -84,11 +84,12 @@ export {
   type GatewayHost,
   gatewayNamedBy,
   gatewaySelector,
-  withNames,
 } from "./access/names.ts";
+export { isMappable, isOwnAddress, type Network } from "./access/networks.ts";
 export { faultsOfRule, obstaclesTo } from "./access/obstacles.ts";
 export { type Authored, Policy, type PolicySource } from "./access/policy.ts";
 export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
+export { type Rule, withNames } from "./access/rules.ts";
 export {
   type Delegation,
   type EnrollingGateway,
@@ -97,7 +98,7 @@ export {
 } from "./access/sign-in/delegation.ts";
 export type { EnrolledDevice, Person } from "./access/sign-in/enrolments.ts";
 export { type GatewayAddress, hostsIn, partsOf, type Selection, type Site } from "./access/sites.ts";
-export { ALL, type Approval, isMappable, isOwnAddress, MOST, type Network, type Rule } from "./access/values.ts";
+export { ALL, type Approval, MOST } from "./access/values.ts";
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";
 export {

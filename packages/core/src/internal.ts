@@ -10,6 +10,7 @@ export { ownAddressesIn } from "./access/gateways.ts";
 export type { HostPorts } from "./access/grants.ts";
 export { LEVEL_FIELDS } from "./access/level.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
+export { endOfRule, mapSelectors, type Selectors, selectorsOf } from "./access/rules.ts";
 export {
   claimValues,
   DELEGATION_FIELDS,
@@ -44,7 +45,7 @@ export {
 } from "./access/sign-in/records.ts";
 export { partsOf } from "./access/sites.ts";
 export { isShadow } from "./access/stored/shadow-records.ts";
-export { endOfRule, isName } from "./access/values.ts";
+export { isName } from "./access/values.ts";
 export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
 export { isSuspending, RESUMED } from "./access/versions/suspensions.ts";
 export { signObject } from "./crypto/signed.ts";

@@ -3,6 +3,7 @@
 import type { Client, Network, PeerId } from "@arctic/client";
 import { freeAddress } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
+import { selectorsOf } from "@arctic/core/internal";
 import { EXIT, Failure } from "../host/failure.ts";
 
 export function hostNetworkName(gateway: string): string {
@@ -25,7 +26,7 @@ export async function ownAddressFor(
     client.allDevices(),
     client.allRules(),
   ]);
-  const named = [...networks.map(({ cidr }) => cidr), ...rules.flatMap(({ from, to }) => [...from, ...to])];
+  const named = [...networks.map(({ cidr }) => cidr), ...rules.flatMap(selectorsOf)];
   const taken = new Set([...devices.map(({ address }) => address), ...named.map((one) => one.replace(/\/32$/, ""))]);
   const range = parseCidr(text);
   const address = range && freeAddress(range, taken, { rank: 0, of: 1 }, 0);

@@ -1,6 +1,8 @@
 /** Warnings for commands that revoke or reinstate a device's key. */
+
 import type { Client, Device, RevokedKey, Rule } from "@arctic/client";
 import { failoverOf, networksOfDevice, selectorsInside } from "@arctic/core/access";
+import { selectorsOf } from "@arctic/core/internal";
 import { unlessForbidden } from "../access/observe.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
@@ -17,7 +19,7 @@ export function ruleWarnings(device: Device, rules: readonly Rule[]): string[] {
   const names = networksOfDevice(device).map(({ name }) => name);
   return rules.flatMap((rule) => {
     const remedy = `Change the rule, or run: arctic access delete ${rule.name}`;
-    const name = [...rule.from, ...rule.to].find((selector) => names.includes(selector));
+    const name = selectorsOf(rule).find((selector) => names.includes(selector));
     if (name !== undefined)
       return `the rule ${rule.name} refers to ${name}, and would apply to a new device of this name. ${remedy}`;
     const [address] = selectorsInside(device, rule);

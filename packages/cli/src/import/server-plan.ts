@@ -5,7 +5,7 @@ import { shortNames } from "@arctic/controlplane";
 import { ALL, lanNameOf } from "@arctic/core/access";
 import type { Cidr } from "@arctic/core/cidr";
 import { formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
-import { isClientIpv6, nameLike } from "@arctic/core/internal";
+import { isClientIpv6, nameLike, selectorsOf } from "@arctic/core/internal";
 import { contains, overlaps } from "@arctic/core/match";
 import { nameFrom } from "../access/flags.ts";
 import type { ObservedAccess } from "../access/observe.ts";
@@ -232,7 +232,7 @@ function nameAllocator({ networks, devices = [], servers = [], rules }: Observed
     ...[...networks, ...devices].flatMap((item) => [item.name, ...item.groups]),
     ...networks.flatMap(({ first_name }) => first_name ?? []),
     ...servers.map(({ name }) => name),
-    ...rules.flatMap(({ from, to }) => [...from, ...to]),
+    ...rules.flatMap(selectorsOf),
   ]);
   return (wanted: string): string => {
     let name = wanted;

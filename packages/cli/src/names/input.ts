@@ -1,8 +1,15 @@
 /** Reads the names and addresses that people type into the commands for names and rules. */
-import { type Client, type RuleInput, serverInputSchema } from "@arctic/client";
+import { type Client, serverInputSchema } from "@arctic/client";
 import { selectorShortener } from "@arctic/controlplane";
 import { parseCidr } from "@arctic/core/cidr";
-import { DNS_LIMITS, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
+import {
+  DNS_LIMITS,
+  mapSelectors,
+  readDnsName,
+  type Selectors,
+  selectorsOf,
+  withoutClusterDomain,
+} from "@arctic/core/internal";
 import { listFlag } from "../access/flags.ts";
 import { unlessForbidden } from "../access/observe.ts";
 import { usageFailure, valueFrom } from "../host/failure.ts";
@@ -27,14 +34,10 @@ export function addressesFrom(words: readonly string[]): string[] {
   return [...new Set(addresses)];
 }
 
-/** Replaces the full names of servers, devices and gateways in a rule's sides with the names that rules use. */
-export async function withShortNames<T extends Partial<Pick<RuleInput, "from" | "to">>>(
-  client: Client,
-  rule: T,
-): Promise<T> {
-  const { from, to } = rule;
+/** Replaces the full names of servers, devices and gateways in a rule with the names that rules use. */
+export async function withShortNames<T extends Selectors>(client: Client, rule: T): Promise<T> {
   const mayBeFull = (selector: string) => selector.includes(".") && parseCidr(selector) === undefined;
-  if (![from ?? [], to ?? []].flat().some(mayBeFull)) return rule;
+  if (!selectorsOf(rule).some(mayBeFull)) return rule;
   const setting = await unlessForbidden(client.getClusterDomain());
   if (setting === undefined) return rule;
   const [networks, devices, servers] = await Promise.all([
@@ -43,7 +46,7 @@ export async function withShortNames<T extends Partial<Pick<RuleInput, "from" | 
     client.allServers(),
   ]);
   const short = selectorShortener({ networks, devices, servers }, setting.domain);
-  return { ...rule, ...(from && { from: from.map(short) }), ...(to && { to: to.map(short) }) };
+  return mapSelectors(rule, short);
 }
 
 export const aliasFlag = listFlag(

@@ -1,5 +1,5 @@
 import type { Client, Person } from "@arctic/client";
-import { isPersonId, personSelector } from "@arctic/core/internal";
+import { isPersonId, mapSelectors, personSelector, type Selectors, selectorsOf } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
 import { EXIT, Failure } from "../host/failure.ts";
 import { withName } from "../session/pick.ts";
@@ -32,14 +32,14 @@ export function pickPerson(people: readonly Person[], text: string): Person {
   });
 }
 
-/** Replaces the e-mail addresses in `--from` and `--to` with those people's selectors. Throws a Failure. */
-export async function withPeopleSelected<T extends Partial<Record<"from" | "to", string[] | undefined>>>(
+/** Replaces the e-mail addresses in a rule's flags with those people's selectors. Throws a Failure. */
+export async function withPeopleSelected<T extends Selectors>(
   flags: T,
   connect: () => Promise<{ readonly client: Client }>,
 ): Promise<T> {
   const address = /[^\s,;]+@[^\s,;]+/g;
-  if (String([flags.from, flags.to]).search(address) < 0) return flags;
+  if (selectorsOf(flags).join().search(address) < 0) return flags;
   const people = await (await connect()).client.allPeople();
   const selected = (text: string) => text.replace(address, (name) => personSelector(pickPerson(people, name)));
-  return { ...flags, from: flags.from?.map(selected), to: flags.to?.map(selected) };
+  return mapSelectors(flags, selected);
 }

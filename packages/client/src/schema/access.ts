@@ -1,186 +1,14 @@
-import { MOST, readPortList, readPorts, readSelector } from "@arctic/core/access";
-import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import { foldedWord, interfaceAddressReader, momentReader, type Reading } from "@arctic/core/readers";
+import { readPorts } from "@arctic/core/access";
+import { interfaceAddressReader } from "@arctic/core/readers";
 import * as z from "zod";
-import { cidr, instant, integer, nextCursor, pageQuery, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
+import { cidr, instant, peerId, readBy, serviceId, yesOrNo } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
-import {
-  changed,
-  named,
-  policyDescription,
-  policyName,
-  read,
-  type SchemasFor,
-  unique,
-  withoutReply,
-  write,
-} from "./common/policy.ts";
+import { read, withoutReply, write } from "./common/policy.ts";
 import { deviceOperations } from "./device.ts";
 import { faults } from "./health.ts";
+import { networkOperations } from "./network.ts";
 import { addressOrDevice, deviceEndsSchema } from "./report.ts";
-
-export const networkInputSchema = z.strictObject({
-  /** Renames an existing network. */
-  name: policyName.optional(),
-  /** The network's addresses at its own site. `0.0.0.0/0` and `::/0` mean the internet. */
-  cidr,
-  /** The addresses that all other sites use for the network, if they differ from `cidr`. */
-  as: cidr.optional(),
-  /** The network's gateways, in order of preference. */
-  peer_ids: z.array(peerId).min(1).max(MOST.gateways),
-  groups: z.array(policyName).max(MOST.groups).optional(),
-  /** Whether the network's servers see the gateway's address instead of the client's. */
-  masquerade: yesOrNo.optional(),
-  /** Whether `cidr` is a single IPv4 address that the one gateway assigns to itself. */
-  own_address: yesOrNo.optional(),
-  /** The prefix length of that address on the gateway's interface for devices. Default: 32. */
-  own_prefix_length: integer(8, 32).optional(),
-  description: policyDescription,
-} satisfies SchemasFor<typeof POLICY_FIELDS.network & { name: string }>);
-export type NetworkInput = z.infer<typeof networkInputSchema>;
-
-/** Returns the network that a request describes, without its name. */
-export function valueOfNetwork(input: NetworkInput) {
-  const {
-    as,
-    peer_ids,
-    groups = [],
-    masquerade = false,
-    own_address,
-    ...rest
-  } = fieldsOf(POLICY_FIELDS.network, input);
-  const mapped = as === undefined || as === rest.cidr ? {} : { as };
-  return {
-    ...rest,
-    ...mapped,
-    ...(own_address && { own_address }),
-    peer_ids: unique(peer_ids),
-    groups: unique(groups),
-    masquerade,
-  };
-}
-
-const networkSchema = z.object({
-  name: z.string(),
-  /** The original name, present if the network was renamed. The history uses this name. */
-  first_name: z.string().optional(),
-  cidr: z.string(),
-  as: z.string().optional(),
-  peer_ids: z.array(peerId),
-  groups: z.array(z.string()),
-  masquerade: z.boolean(),
-  own_address: z.boolean().optional(),
-  own_prefix_length: z.int().optional(),
-  description: z.string().optional(),
-  ...changed,
-  /**
-   * Whether the answering peer reaches one of the network's gateways. `unknown` if no rule leads from that peer's
-   * networks to this network.
-   */
-  state: z.enum(["active", "degraded", "inactive", "local", "unknown"]),
-  reason: z.string().optional(),
-  /**
-   * Whether other sites reach the network, as its gateways report. The same on every peer. Absent if no rule leads to
-   * the network.
-   */
-  overall_state: z.enum(["active", "degraded", "inactive"]).optional(),
-  /** The gateways that report refusing the network, if any. `problem` then contains their reasons. */
-  refused_by: z.array(peerId).optional(),
-  /** Present if the gateway is not the LAN's router: its address in the LAN, via which that router must route other sites. */
-  route_via: z.string().optional(),
-} satisfies SchemasFor<typeof POLICY_FIELDS.network> & z.ZodRawShape);
-export type Network = z.infer<typeof networkSchema>;
-
-/**
- * The body of a `putNetwork` that leaves the network as it is.
- * @example
- * ```ts
- * const value = { ...inputOfNetwork(network), masquerade: true };
- * await client.applyChanges([{ type: "network", name: network.name, value }]);
- * ```
- */
-export function inputOfNetwork(network: Network): NetworkInput & Pick<Network, "groups" | "masquerade"> {
-  return fieldsOf(POLICY_FIELDS.network, network);
-}
-
-const selectors = z.array(readBy(readSelector, z.string())).min(1).max(MOST.selectors);
-
-function readRuleExpiry(given: unknown): Reading<string> {
-  return foldedWord(given) === "never" ? { ok: true, value: "never" } : momentReader("expiry", {})(given);
-}
-
-export const ruleInputSchema = z.strictObject({
-  /** Networks, groups, named servers, CIDRs inside networks, or `all`. */
-  from: selectors,
-  to: selectors,
-  /** Such as `tcp/80,443`, `udp/5000-5100`, `https` or `ping`. Absent or `all`: every protocol. */
-  ports: readBy(readPortList, z.array(z.string()).min(1).max(MOST.ports).optional()).optional(),
-  /** If false, the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. Default: true. */
-  proxy: yesOrNo.optional(),
-  /**
-   * Whether a single address or a named server in `to` reaches the gateway that has this address. Default: true if the
-   * request adds such an address, and otherwise unchanged. `NAME.gateway` in `to` does not need the field.
-   */
-  opens_gateways: yesOrNo.optional(),
-  /**
-   * A time with its offset, a date (meaning the end of that day in UTC), or `never`. A request that replaces a rule with
-   * an expiry must have this field.
-   */
-  expires_at: readBy(readRuleExpiry, z.union([z.iso.datetime(), z.literal("never")])).optional(),
-  description: policyDescription,
-} satisfies SchemasFor<typeof POLICY_FIELDS.rule>);
-export type RuleInput = z.infer<typeof ruleInputSchema>;
-
-/** Returns the rule that a request describes, without its name and without `proxy`, which has a record of its own. */
-export function valueOfRule(input: RuleInput) {
-  const {
-    from,
-    to,
-    ports,
-    proxy: _,
-    opens_gateways,
-    expires_at = "never",
-    ...rest
-  } = fieldsOf(POLICY_FIELDS.rule, input);
-  const expiry = expires_at === "never" ? {} : { expires_at: new Date(expires_at).toISOString() };
-  return {
-    ...rest,
-    from: unique(from),
-    to: unique(to),
-    ports: ports && unique(ports),
-    ...expiry,
-    ...(opens_gateways && { opens_gateways }),
-  };
-}
-
-const ruleSchema = z.object({
-  name: z.string(),
-  from: z.array(z.string()),
-  to: z.array(z.string()),
-  ports: z.array(z.string()).optional(),
-  /** Present, and false, if the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. */
-  proxy: z.boolean().optional(),
-  /** Present, and true, if the single addresses in `to` reach the gateways that have them. */
-  opens_gateways: z.boolean().optional(),
-  expires_at: instant.optional(),
-  /** Present if the rule has an expiry. An expired rule allows nothing. */
-  is_expired: z.boolean().optional(),
-  description: z.string().optional(),
-  ...changed,
-} satisfies SchemasFor<typeof POLICY_FIELDS.rule> & z.ZodRawShape);
-export type Rule = z.infer<typeof ruleSchema>;
-
-/**
- * The body of a `putRule` that leaves the rule as it is.
- * @example
- * ```ts
- * const value = { ...inputOfRule(rule), ports: ["tcp/443"] };
- * await client.applyChanges([{ type: "rule", name: rule.name, value }]);
- * ```
- */
-export function inputOfRule(rule: Rule): RuleInput {
-  return fieldsOf(POLICY_FIELDS.rule, rule);
-}
+import { ruleOperations } from "./rule.ts";
 
 const accessSchema = z.object({
   /** Whether services need an operator's approval. False in an upgraded cluster, until an operator turns it on. */
@@ -253,32 +81,7 @@ const approval = {
 
 /** Operations on networks, devices, rules and approvals. An operator signs each write. */
 export const accessOperations = {
-  listNetworks: {
-    ...read,
-    path: "/v1/networks",
-    license: "exempt",
-    summary: "All networks of the cluster",
-    query: z.strictObject(pageQuery),
-    reply: z.object({ networks: z.array(networkSchema), next_cursor: nextCursor }),
-  },
-  putNetwork: {
-    ...write,
-    ...named,
-    method: "PUT",
-    path: "/v1/networks/{name}",
-    summary: "Creates a network, or replaces the network with that name",
-    body: networkInputSchema,
-    reply: networkSchema,
-  },
-  deleteNetwork: {
-    ...write,
-    ...named,
-    ...withoutReply,
-    method: "DELETE",
-    path: "/v1/networks/{name}",
-    license: "exempt",
-    summary: "Deletes a network that no rule refers to",
-  },
+  ...networkOperations,
   ...deviceOperations,
   getAccess: {
     ...read,
@@ -288,32 +91,7 @@ export const accessOperations = {
     summary: "Whether services need an approval, and which peers need an upgrade",
     reply: accessSchema,
   },
-  listRules: {
-    ...read,
-    path: "/v1/access/rules",
-    license: "exempt",
-    summary: "All access rules of the cluster",
-    query: z.strictObject(pageQuery),
-    reply: z.object({ rules: z.array(ruleSchema), next_cursor: nextCursor }),
-  },
-  putRule: {
-    ...write,
-    ...named,
-    method: "PUT",
-    path: "/v1/access/rules/{name}",
-    summary: "Allows connections between networks, or replaces the rule with that name",
-    body: ruleInputSchema,
-    reply: ruleSchema,
-  },
-  deleteRule: {
-    ...write,
-    ...named,
-    ...withoutReply,
-    method: "DELETE",
-    path: "/v1/access/rules/{name}",
-    license: "exempt",
-    summary: "Deletes a rule, and ends the connections that only it allowed",
-  },
+  ...ruleOperations,
   checkAccess: {
     ...read,
     path: "/v1/access/check",

@@ -1,11 +1,12 @@
 /** Change sets: many changes to networks, devices and rules, which the agent stores together or not at all. */
 import * as z from "zod";
-import { networkInputSchema, ruleInputSchema } from "./access.ts";
 import { clientId, instant, peerId } from "./common/fields.ts";
 import type { Operation } from "./common/operation.ts";
 import { policyName, read, write } from "./common/policy.ts";
 import { deviceInputSchema, deviceOperations, deviceSettingsSchema, failoverOperations } from "./device.ts";
 import { dnsName, domainInputSchema, nameOperations, serverInputSchema } from "./names.ts";
+import { networkInputSchema } from "./network.ts";
+import { ruleInputSchema } from "./rule.ts";
 import { blockInputSchema, delegationInputSchema, personId } from "./sign-in.ts";
 
 /** The most changes in one set. */

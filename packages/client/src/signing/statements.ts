@@ -22,9 +22,10 @@ import {
 } from "@arctic/core/access";
 import { DELEGATION, DELEGATION_FIELDS, POLICY_FIELDS, RESUMED, signedPartsOf } from "@arctic/core/internal";
 import * as z from "zod";
-import { type NetworkInput, type RuleInput, valueOfNetwork, valueOfRule } from "../schema/access.ts";
 import { peerId } from "../schema/common/fields.ts";
 import { type DeviceInput, deviceInputSchema, deviceOperations, valueOfDevice } from "../schema/device.ts";
+import { type NetworkInput, valueOfNetwork } from "../schema/network.ts";
+import { type RuleInput, valueOfRule } from "../schema/rule.ts";
 
 /** One record to sign. Without a value it deletes its subject. */
 export interface Statement {

@@ -14,7 +14,7 @@ import {
   type Rule,
   withNames,
 } from "@arctic/core/access";
-import { hostSelectedBy, selectorOfPeer } from "@arctic/core/internal";
+import { hostSelectedBy, selectorOfPeer, selectorsOf } from "@arctic/core/internal";
 import { Refusal } from "../base/refusal.ts";
 import { type Edit, itemsAfter, untouched } from "../checks/draft.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
@@ -113,7 +113,7 @@ export function planRules(
     };
     const signedBefore = before && signedPartOf(withNames(before, namesBefore));
     const isWritten = needsWrite({ policy }, `rule:${name}`, signedBefore, withNames(value, namesAfter));
-    const selectors = new Set([...value.from, ...value.to]);
+    const selectors = new Set(selectorsOf(value));
     const typed = Object.fromEntries([
       ...[...namesAfter].filter(([selector]) => selectors.has(selector)),
       ...gatewayIdsIn(scene, access, value.to),

@@ -2,11 +2,12 @@
 
 import { contains, type Device, networksOfDevice } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
+import { selectorsOf } from "@arctic/core/internal";
 import { type Draft, type Edit, type EditRefusal, itemsAfter, untouched, written } from "./draft.ts";
 
 /** The single addresses that networks, rules, servers and domains name. */
 export function reservedAddresses({ present, networks, rules, servers, domains }: Draft): string[] {
-  const selectors = [...present.rules, ...written(rules)].flatMap(({ from, to }) => [...from, ...to]);
+  const selectors = [...present.rules, ...written(rules)].flatMap(selectorsOf);
   const cidrs = itemsAfter(present.networks, networks).map(({ cidr }) => cidr);
   return [
     ...[...cidrs, ...selectors].flatMap((selector) => /^([\d.]+)\/32$/.exec(selector)?.[1] ?? []),
@@ -23,7 +24,7 @@ export function* inheritedRules(draft: Draft, versions: readonly Device[]): Gene
   const { present } = draft;
   if (draft.devices.length === 0) return;
   const references = [
-    ...lastingReferences("rule", present.rules, draft.rules, ({ from, to }) => [...from, ...to]),
+    ...lastingReferences("rule", present.rules, draft.rules, selectorsOf),
     ...lastingReferences("server", present.servers, draft.servers, ({ addresses }) => addresses),
     ...lastingReferences("domain", present.domains, draft.domains, ({ to }) => to),
   ];

@@ -9,7 +9,7 @@ import {
 } from "@arctic/core/access";
 import { parseAddress } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
-import { answersItself } from "@arctic/core/internal";
+import { answersItself, selectorsOf } from "@arctic/core/internal";
 import { faultOfDomain } from "../names/forwarding.ts";
 import { type Draft, type Edit, type EditRefusal, itemsAfter, untouched } from "./draft.ts";
 
@@ -58,13 +58,13 @@ function deviceCheck(draft: Draft): Check<Draft["present"]["devices"][number]> {
 function clashCheck({ present, servers }: Draft) {
   const serverNames = new Set(untouched(present.servers, servers).map(({ name }) => name));
   return (title: string, before: readonly Network[], after: readonly Network[]): string | undefined => {
-    const had = before.flatMap(selectorsOf);
-    const taken = after.flatMap(selectorsOf).find((name) => serverNames.has(name) && !had.includes(name));
+    const had = before.flatMap(namesOf);
+    const taken = after.flatMap(namesOf).find((name) => serverNames.has(name) && !had.includes(name));
     return taken && `${title} cannot use the name ${taken}, which a server has: choose another name`;
   };
 }
 
-function selectorsOf({ name, first_name = name, groups }: Network): string[] {
+function namesOf({ name, first_name = name, groups }: Network): string[] {
   return [name, first_name, ...groups];
 }
 
@@ -91,15 +91,12 @@ function strandedItems({ present, servers, domains }: Draft, access: Access): Ma
 function serverCheck(draft: Draft, access: Access): Check<NamedServer> {
   const { present } = draft;
   const clusterDomain = clusterDomainAfter(draft);
-  const rulesBySelector = usersByName(untouched(present.rules, draft.rules), "rule", ({ from, to }) => [
-    ...from,
-    ...to,
-  ]);
+  const rulesBySelector = usersByName(untouched(present.rules, draft.rules), "rule", selectorsOf);
   const domains = untouched(present.domains, draft.domains);
   const domainsByServer = usersByName(domains, "domain", ({ to }) => to);
   // An expired device, and a network that is not in force, keep their names.
   const devices = itemsAfter(present.devices, draft.devices).flatMap(networksOfDevice);
-  const taken = new Set([...itemsAfter(present.networks, draft.networks), ...devices].flatMap(selectorsOf));
+  const taken = new Set([...itemsAfter(present.networks, draft.networks), ...devices].flatMap(namesOf));
   const holdersByAlias = usersByName(
     itemsAfter(present.servers, draft.servers),
     "server",

@@ -16,7 +16,7 @@ import {
   usualRange,
 } from "@arctic/core/access";
 import { type Cidr, networkOf, parseCidr } from "@arctic/core/cidr";
-import { delegatedGroups } from "@arctic/core/internal";
+import { delegatedGroups, selectorsOf } from "@arctic/core/internal";
 import { forbiddenKindOf } from "@arctic/dataplane/internal/addresses";
 import { selectsAny } from "../plan/revoked-keys.ts";
 import { delegationRefusals } from "./delegation-refusals.ts";
@@ -60,7 +60,7 @@ function* renameRefusals({ present, networks, devices, rules }: Draft): Generato
     if (edit.before === undefined || name === undefined || name === edit.before.name) continue;
     // A name that is in use can only be taken by a set that also changes its holder, and so says where its access goes.
     if (present.access.select(name).networks.length > 0) continue;
-    const hasName = ({ from, to }: Rule) => [...from, ...to].some((one) => one === name || one === lanNameOf(name));
+    const hasName = (rule: Rule) => selectorsOf(rule).some((one) => one === name || one === lanNameOf(name));
     const naming = new Set(present.rules.filter(hasName).map((rule) => rule.name));
     const foreign = itemsAfter(present.rules, rules).find((rule) => naming.has(rule.name) && hasName(rule));
     if (foreign === undefined) continue;
@@ -132,9 +132,7 @@ function takenAddress({ before, after }: Draft["networks"][number], { gateways }
 
 /** A network cannot be deleted while rules name it: a later network with this name would inherit their access. */
 function usersOf(network: string, { present, rules }: Draft): string | undefined {
-  const users = untouched(present.rules, rules).filter(
-    ({ from, to }) => from.includes(network) || to.includes(network),
-  );
+  const users = untouched(present.rules, rules).filter((rule) => selectorsOf(rule).includes(network));
   if (users.length === 0) return undefined;
   const names = users.map(({ name }) => name).join(", ");
   return `rules still refer to the network ${network}: first change or delete ${names}`;

@@ -2,7 +2,7 @@
 
 import type { PeerId } from "@arctic/core";
 import type { AnyDevice, Network, Policy, PolicySource, Rule } from "@arctic/core/access";
-import { ENROLMENTS, enrolledNameOf, isEnrolledName, isOfPerson, peopleIn } from "@arctic/core/internal";
+import { ENROLMENTS, enrolledNameOf, isEnrolledName, isOfPerson, peopleIn, selectorsOf } from "@arctic/core/internal";
 
 interface Source {
   readonly policy: Policy;
@@ -64,7 +64,7 @@ export function placeholdersFor(
   rules: readonly Pick<Rule, "from" | "to">[],
 ): Network[] {
   if (groups === undefined || groups.length === 0) return [];
-  const named = new Set(rules.flatMap(({ from, to }) => [...from, ...to]).filter(isOfPerson));
+  const named = new Set(rules.flatMap(selectorsOf).filter(isOfPerson));
   const all = [
     ...groups.map((group) => ({ name: `people in ${group}`, groups: [group] })),
     ...[...named].map((name) => ({ name, groups: [] })),

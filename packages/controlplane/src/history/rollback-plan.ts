@@ -3,7 +3,7 @@ import type { Change } from "@arctic/client/schema";
 import { ALL, SUSPENDED_EXPIRY } from "@arctic/core/access";
 import { isName } from "@arctic/core/internal";
 import type { Step } from "../plan/planner.ts";
-import { diffToStored, selectorsOf } from "../plan/planner.ts";
+import { diffToStored, selectorsIn } from "../plan/planner.ts";
 import { inOrder } from "../plan/steps.ts";
 import { accessIn } from "../resources/access.ts";
 import { type Configuration, isEnded, peersIn, successorOf, withPeersMapped } from "../resources/configuration.ts";
@@ -91,7 +91,7 @@ function unknownNames(wanted: State, changes: readonly Change[]): string[] {
   const access = accessIn(wanted);
   const changed = new Set(changes.filter(({ type }) => type !== "rule").map(({ name }) => name));
   const isUnknown = (name: string) => isName(name) && name !== ALL && access.select(name).addresses.length === 0;
-  return wanted.subjects.flatMap(selectorsOf).filter((name) => isUnknown(name) && !changed.has(name));
+  return wanted.subjects.flatMap(selectorsIn).filter((name) => isUnknown(name) && !changed.has(name));
 }
 
 /** Reverts only the fields that the changes touched, because a peer also updates its own record. */

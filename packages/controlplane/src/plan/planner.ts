@@ -7,7 +7,7 @@ import type { Settings } from "@arctic/client/portable";
 import { differencesOf } from "@arctic/client/portable";
 import type { Rule } from "@arctic/core/access";
 import { lanNameOf, SUSPENDED_EXPIRY, withNames } from "@arctic/core/access";
-import { delegatedGroups } from "@arctic/core/internal";
+import { delegatedGroups, selectorsOf } from "@arctic/core/internal";
 import { delegationFrom } from "../resources/delegation.ts";
 import type { State, Subject } from "../resources/state.ts";
 import { groupsIn, itemsOf, keyOf, titleOf } from "../resources/state.ts";
@@ -48,12 +48,12 @@ export function diff(present: State, wanted: State): Step[] {
     if (before === subject || (before !== undefined && resourceOf(type)?.isLock)) return [];
     const step = { type, present: before && withReferencesRenamed(before, networkNames), wanted: settings };
     // The same name stands for something else once its network is deleted.
-    const isRebound = before !== undefined && selectorsOf(before).some((name) => goneNetworks.has(name));
+    const isRebound = before !== undefined && selectorsIn(before).some((name) => goneNetworks.has(name));
     if (!isChanging(step) && !isRebound) return [];
     // A key that moves to another name is revoked there, and reinstated here.
     const isKeyMoved =
       type === "device" && keysInUse.has(settings.public_key) && before?.settings.public_key !== settings.public_key;
-    const empty = selectorsOf(subject).filter((name) => emptyGroups.has(name));
+    const empty = selectorsIn(subject).filter((name) => emptyGroups.has(name));
     return [{ ...step, ...(isKeyMoved && { reinstates: true }), ...(empty.length > 0 && { emptyGroups: empty }) }];
   });
   return [...gone.map((subject) => ({ type: subject.type, present: subject })), ...puts].sort(
@@ -109,9 +109,9 @@ export function rankOf({ type, wanted }: Step): number {
   return wanted === undefined ? -1 - ORDER.indexOf(type) : ORDER.indexOf(type);
 }
 
-/** Returns the names and addresses on both sides of a rule. Other subjects have none. */
-export function selectorsOf({ type, settings }: Pick<Subject, "type" | "settings">): string[] {
-  return type === "rule" ? ([settings.from, settings.to].flat() as string[]) : [];
+/** Returns the names and addresses in a rule. Other subjects have none. */
+export function selectorsIn({ type, settings }: Pick<Subject, "type" | "settings">): string[] {
+  return type === "rule" ? selectorsOf(settings) : [];
 }
 
 /** Maps the former names of the renamed subjects of a type, and of the LANs behind devices, to their new names. */

@@ -1,14 +1,14 @@
 /** Renames a device or a group, together with everything that refers to it. Pure. */
 import type { Device, DeviceInput, PolicyChange, Rule, RuleInput } from "@arctic/client";
 import { lanNameOf, withNames } from "@arctic/core/access";
-import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import { fieldsOf, POLICY_FIELDS, selectorsOf } from "@arctic/core/internal";
 import { delegationFrom, settingsOfDelegation } from "../resources/delegation.ts";
 import type { State, Subject } from "../resources/state.ts";
 import { withReferencesRenamed } from "./planner.ts";
 
 /** Returns the rules that name a device or the LAN behind it. */
 export function rulesNamingDevice(rules: readonly Rule[], device: string): Rule[] {
-  return rules.filter(({ from, to }) => [...from, ...to].some((one) => one === device || one === lanNameOf(device)));
+  return rules.filter((rule) => selectorsOf(rule).some((one) => one === device || one === lanNameOf(device)));
 }
 
 /** Renames a device, and the rules that name it. `value` must have the device's present key. */

@@ -11,11 +11,13 @@ import { hostSelectedBy } from "./gateway-selectors.ts";
 import { contains, formatPorts, isMatch, joinPorts, type Match, parsePorts, type Traffic, without } from "./match.ts";
 import type { GatewayHost } from "./names.ts";
 import { gatewayNamedBy } from "./names.ts";
+import type { Network } from "./networks.ts";
+import type { Rule } from "./rules.ts";
 import { personNamedBy } from "./sign-in/records.ts";
 import { hostOf, SiteIndex } from "./site-index.ts";
 import type { ConflictFacts, GatewayAddress, Selection, Site } from "./sites.ts";
 import { conflictOf, conflictText, gatewayAddressesIn, hostsIn, siteOf } from "./sites.ts";
-import { ALL, type Network, type Rule } from "./values.ts";
+import { ALL } from "./values.ts";
 
 /** A rule whose names are resolved. */
 export interface ResolvedRule {

@@ -21,8 +21,10 @@ import {
   valueShapeOf,
 } from "./fields/table.ts";
 import { contains, overlaps } from "./match.ts";
+import type { Network } from "./networks.ts";
+import { type Rule, selectorsOf } from "./rules.ts";
 import type { EnrolledDevice, Person } from "./sign-in/enrolments.ts";
-import { descriptionField, groupsShape, MOST, type Network, type Rule } from "./values.ts";
+import { descriptionField, groupsShape, MOST } from "./values.ts";
 
 /** The settings of WireGuard files: either the cluster's defaults, or one device's overrides. */
 export interface DeviceSettings {
@@ -196,9 +198,9 @@ export function deviceVersionsIn(records: readonly LiveRecord[]): Device[] {
 }
 
 /** Returns the rule's CIDR selectors that name the device's address or a part of the LAN behind the device. */
-export function selectorsInside(device: Omit<Device, "public_key">, { from, to }: Rule): string[] {
+export function selectorsInside(device: Omit<Device, "public_key">, rule: Rule): string[] {
   const own = networksOfDevice(device).flatMap(({ cidr }) => parseCidr(cidr) ?? []);
-  return [...from, ...to].filter((selector) => {
+  return selectorsOf(rule).filter((selector) => {
     const part = parseCidr(selector);
     return part !== undefined && own.some((cidr) => contains(cidr, part));
   });

@@ -5,8 +5,8 @@ import { type FactsOf, type Fault, fault, faultText, knownFaultText } from "../f
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
 import { isFollower, isOutdated } from "./level.ts";
+import type { Network } from "./networks.ts";
 import type { Site } from "./sites.ts";
-import type { Network } from "./values.ts";
 
 /** The facts about a gateway that every peer knows. */
 export interface Gateway {

@@ -7,8 +7,10 @@ import { listOf, matching, object } from "../encoding/shape.ts";
 import type { PeerId } from "../identity/id.ts";
 import { policySubjectOf } from "../kinds/policy.ts";
 import type { LiveRecord } from "../registry/record.ts";
+import type { Network } from "./networks.ts";
+import { type Rule, selectorsOf } from "./rules.ts";
 import { isOfPerson } from "./sign-in/records.ts";
-import { ALL, isName, MOST, type Network, type Rule } from "./values.ts";
+import { ALL, isName, MOST } from "./values.ts";
 
 /** The value of the subject `name:FIRST-NAME`: all names that the network was given, with the current name last. */
 export const namesShape = object({ names: listOf(matching(isName, "not a name"), MOST.names, 1) });
@@ -37,12 +39,6 @@ export function presentNames(
   return present;
 }
 
-/** Returns the rule with its selectors renamed according to `names`. */
-export function withNames<T extends Pick<Rule, "from" | "to">>(rule: T, names: ReadonlyMap<string, string>): T {
-  const side = (selectors: readonly string[]) => selectors.map((one) => names.get(one) ?? one);
-  return names.size === 0 ? rule : { ...rule, from: side(rule.from), to: side(rule.to) };
-}
-
 /** Maps the current name of each renamed network to its first name. */
 export function firstNames(networks: readonly Network[]): Map<string, string> {
   return new Map(networks.flatMap(({ name, first_name }) => (first_name === undefined ? [] : [[name, first_name]])));
@@ -65,7 +61,7 @@ export function groupsInRules(
   networks: readonly Network[],
   records: readonly LiveRecord[],
 ): string[] {
-  const names = new Set(rules.flatMap(({ from, to }) => [...from, ...to]));
+  const names = new Set(rules.flatMap(selectorsOf));
   for (const { name } of networks) names.delete(name);
   for (const { id } of records) names.delete(/^(?:network|device|server):(.*)/.exec(policySubjectOf(id))?.[1] ?? "");
   return [...names].filter((name) => isName(name) && name !== ALL && !isOfPerson(name) && !gatewayNamedBy(name));

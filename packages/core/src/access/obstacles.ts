@@ -7,8 +7,8 @@ import { type Gateway, type Gateways, ownAddressesIn, whyNotCarried } from "./ga
 import { contains, formatPorts, overlaps } from "./match.ts";
 import { atItsSite } from "./matches-at-gateway.ts";
 import { gatewayNamedBy } from "./names.ts";
+import type { Rule } from "./rules.ts";
 import type { Selection, Site } from "./sites.ts";
-import type { Rule } from "./values.ts";
 
 /** The global unicast addresses of IPv6 (RFC 4291). */
 const GLOBAL_IPV6: Cidr = { family: 6, network: 1n << 125n, prefix: 3 };

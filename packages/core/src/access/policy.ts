@@ -39,7 +39,9 @@ import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
 import { descriptiveFieldsIn } from "./fields/table.ts";
 import { isSelectorOfPeer, presentSelector } from "./gateway-selectors.ts";
 import type { GatewayHost } from "./names.ts";
-import { gatewayNamedBy, groupsInRules, namesShape, presentNames, withNames } from "./names.ts";
+import { gatewayNamedBy, groupsInRules, namesShape, presentNames } from "./names.ts";
+import { NETWORK_FIELDS, type Network, networkShape } from "./networks.ts";
+import { endOfRule, RULE_FIELDS, type Rule, ruleShape, withNames } from "./rules.ts";
 import {
   blockShape,
   DELEGATION_FIELDS,
@@ -52,19 +54,7 @@ import { type Enrolments, enrolmentsFrom, type Person, type Restrictions } from 
 import { isInterrupted } from "./sign-in/interruptions.ts";
 import { type DelegationStamp, ENROLMENTS, isPersonId } from "./sign-in/records.ts";
 import { isShadow } from "./stored/shadow-records.ts";
-import {
-  type Approval,
-  approvalShape,
-  endOfRule,
-  failoverShape,
-  isName,
-  NETWORK_FIELDS,
-  type Network,
-  networkShape,
-  RULE_FIELDS,
-  type Rule,
-  ruleShape,
-} from "./values.ts";
+import { type Approval, approvalShape, failoverShape, isName } from "./values.ts";
 import type { Basis, Edit } from "./versions/basis.ts";
 import { byPrecedence, editsFrom } from "./versions/edits.ts";
 import { noProxyValue, policyBody } from "./versions/sign-policy.ts";

@@ -4,7 +4,7 @@
  */
 import { type Cidr, type IpAddress, isInCidr } from "../encoding/cidr.ts";
 import { overlaps } from "./match.ts";
-import type { Network } from "./values.ts";
+import type { Network } from "./networks.ts";
 
 interface Indexed extends Network {
   readonly addresses: Cidr;

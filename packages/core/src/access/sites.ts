@@ -6,9 +6,10 @@ import type { FactsOf } from "../faults/fault.ts";
 import { fault, faultText } from "../faults/fault.ts";
 import { contains, overlaps } from "./match.ts";
 import type { GatewayHost } from "./names.ts";
+import type { Network } from "./networks.ts";
+import { isOwnAddress } from "./networks.ts";
 import { hostOf } from "./site-index.ts";
-import type { Network } from "./values.ts";
-import { ALL, isOwnAddress } from "./values.ts";
+import { ALL } from "./values.ts";
 
 /** A network in force. */
 export interface Site extends Network {

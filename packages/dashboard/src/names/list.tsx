@@ -1,6 +1,7 @@
 /** The page that lists everything that the gateways' resolvers answer and forward. */
 
 import type { Client, ClusterDomain, DnsName, Domain, Server } from "@arctic/client";
+import { selectorsOf } from "@arctic/core/internal";
 import { useEffect, useState } from "preact/hooks";
 import { type RequestError, readPages, request } from "../api/request.ts";
 import { Folded } from "../parts/folded.tsx";
@@ -141,7 +142,7 @@ function NameCard<Item extends Pick<DnsName, "name" | "problem">>(props: NameCar
 }
 
 function rulesNaming({ rules }: State, server: string): string {
-  const naming = rules.filter(({ from, to }) => from.includes(server) || to.includes(server));
+  const naming = rules.filter((rule) => selectorsOf(rule).includes(server));
   return naming.map(({ name }) => name).join(", ");
 }
 

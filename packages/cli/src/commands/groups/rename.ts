@@ -1,4 +1,4 @@
-import { accessIn, changesOf, diff, selectorsOf, withGroupRenamed } from "@arctic/controlplane";
+import { accessIn, changesOf, diff, selectorsIn, withGroupRenamed } from "@arctic/controlplane";
 import { ALL, readName, SIGNING_IN_GROUP } from "@arctic/core/access";
 import * as Args from "@oclif/core/args";
 import { pickNamed } from "../../access/changes.ts";
@@ -32,7 +32,7 @@ export default class GroupsRename extends PolicyCommand {
       SIGNING_IN_GROUP,
       ALL,
       ...groups.map((group) => group.name),
-      ...present.subjects.flatMap(selectorsOf),
+      ...present.subjects.flatMap(selectorsIn),
     ];
     if (taken.includes(name) || accessIn(present).select(name).addresses.length > 0)
       throw new Failure(EXIT.general, "ALREADY_EXISTS", `the name ${name} is in use.`, {

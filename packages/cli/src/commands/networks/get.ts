@@ -1,4 +1,5 @@
 import { accessOf, networkState } from "@arctic/controlplane";
+import { selectorsOf } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
 import { pickNetwork } from "../../access/changes.ts";
 import { routerRoutesOf, routerRoutesText } from "../../access/router-routes.ts";
@@ -22,7 +23,7 @@ export default class NetworksGet extends ClusterCommand {
     const network = pickNetwork(networks, args.network);
     const access = accessOf(networks, all, [], await client.allServers());
     const isNamed = (selector: string) => access.select(selector).networks.some(({ name }) => name === network.name);
-    const rules = all.filter(({ from, to }) => [...from, ...to].some(isNamed));
+    const rules = all.filter((rule) => selectorsOf(rule).some(isNamed));
     const router_routes = await routerRoutesOf(client, network);
     this.print(flags, { ...network, rules, router_routes }, (paint) => {
       const head = fields([

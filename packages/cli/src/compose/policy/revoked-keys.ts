@@ -9,7 +9,7 @@ import {
   withoutAbsentDevices,
 } from "@arctic/controlplane";
 import type { Access } from "@arctic/core/access";
-import { isOfPerson } from "@arctic/core/internal";
+import { isOfPerson, selectorsOf } from "@arctic/core/internal";
 import type { ComposeDevice, ComposeRule } from "./schema.ts";
 
 /** A part of the file that the plan leaves out. */
@@ -65,7 +65,7 @@ export function ruleNarrower(after: Access, absent: Access, delegatedGroups: rea
   return (given: ComposeRule): { readonly rule: ComposeRule | undefined; readonly reason?: string } => {
     const rule = withoutAbsentDevices(given, after, (selector) => selectsAny(absent, selector) || isOfPeople(selector));
     if (rule === given) return { rule };
-    const missing = [...given.from, ...given.to].filter((one) => isOfPeople(one) && !selectsAny(after, one));
+    const missing = selectorsOf(given).filter((one) => isOfPeople(one) && !selectsAny(after, one));
     if (missing.length === 0) return { rule, reason: narrowedRuleText(given, rule) };
     const remedy = "Run arctic sign-in setup, and apply the file again";
     return { rule, reason: `nobody can sign in as ${missing.join(", ")} in this cluster. ${remedy}` };

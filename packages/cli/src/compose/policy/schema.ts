@@ -32,7 +32,15 @@ import {
   networksOfDevice,
   readName,
 } from "@arctic/core/access";
-import { delegatedGroups, isEnrolledName, isName, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
+import {
+  delegatedGroups,
+  isEnrolledName,
+  isName,
+  mapSelectors,
+  readDnsName,
+  selectorsOf,
+  withoutClusterDomain,
+} from "@arctic/core/internal";
 import * as z from "zod";
 import type { Issue } from "../../config/yaml-issue.ts";
 
@@ -214,7 +222,7 @@ export function withShortNames<File extends AccessSections>(file: File): File {
     ...file,
     ...(servers && { names: servers }),
     ...(domains && { domains: domains.map((domain) => ({ ...domain, to: domain.to.map(plain) })) }),
-    ...(access && { access: access.map((rule) => ({ ...rule, from: rule.from.map(short), to: rule.to.map(short) })) }),
+    ...(access && { access: access.map((rule) => mapSelectors(rule, short)) }),
   };
 }
 
@@ -238,10 +246,7 @@ export function accessIssues(file: AccessSections, isGroup: (name: string) => bo
     [],
     names,
     [],
-    [
-      ...(file.groups ?? []),
-      ...rules.flatMap(({ from, to }) => [...from, ...to]).filter((one) => isName(one) && isGroup(one)),
-    ],
+    [...(file.groups ?? []), ...rules.flatMap(selectorsOf).filter((one) => isName(one) && isGroup(one))],
   );
   const issue = (path: PropertyKey[], message: string | undefined): Issue[] =>
     message === undefined ? [] : [{ path, message }];
