@@ -69,3 +69,15 @@ export {
   stateReportOf,
 } from "./records/state-report.ts";
 export type { PlanSource, RecordView } from "./records/view.ts";
+export {
+  conflictsOf,
+  deviceFrom,
+  dnsNamesOf,
+  domainFrom,
+  failoverFrom,
+  ownerFrom,
+  type RuleScene,
+  resolversOf,
+  ruleFrom,
+  serverFrom,
+} from "./replies/policy.ts";

@@ -1,7 +1,6 @@
 /** The pure code that the agent, the CLI and the dashboard share. It is private, and may change in any version. */
 
 export { inheritedRules, reservedAddresses } from "./checks/address-reuse.ts";
-export { type Draft, deviceRangeOf, type Edit, itemsAfter, untouched, written } from "./checks/draft.ts";
 export { forbiddenRangeText, refusalsIn } from "./checks/refusals.ts";
 export {
   deviceFile,
@@ -36,7 +35,6 @@ export { deviceRenaming, rulesNamingDevice, withGroupRenamed } from "./plan/rena
 export {
   narrowedRuleText,
   revocationText,
-  selectsAny,
   skippedDeviceText,
   withoutAbsentDevices,
 } from "./plan/revoked-keys.ts";
@@ -98,7 +96,10 @@ export {
   withPeersMapped,
 } from "./resources/configuration.ts";
 export { delegationFrom, settingsOfDelegation } from "./resources/delegation.ts";
+export { type Draft, deviceRangeOf, type Edit, itemsAfter, untouched, written } from "./resources/draft.ts";
 export { grantsAccess, peerGrants, serviceGrants, withGrantMark } from "./resources/grants.ts";
+export type { PolicyLists } from "./resources/resource.ts";
+export { portableRule, selectsAny } from "./resources/rule.ts";
 export {
   blocksOf,
   groupsIn,
@@ -114,7 +115,6 @@ export {
 export {
   clusterDomainIn,
   type ItemByType,
-  type PolicyLists,
   RESOURCE_TYPES,
   RESOURCES,
   type ResourceType,

@@ -11,6 +11,7 @@ import {
   isChanging,
   itemsOf,
   peersIn,
+  portableRule,
   resourceOf,
   type State,
   stateOf,
@@ -168,13 +169,9 @@ function pinnedSettings(device: Device, older: Side, younger: Side, endpoint: st
 
 /** Drops the selectors that select nothing, because the agent refuses them. Returns nothing if a side becomes empty. */
 function carriedRule(rule: Rule, access: Access, { emptyGroups }: State, notes: string[]): Rule[] {
-  const isLive = (selector: string) =>
-    emptyGroups?.includes(selector) ||
-    access.select(selector).isGateway ||
-    access.select(selector).addresses.length > 0;
-  const live = { ...rule, from: rule.from.filter(isLive), to: rule.to.filter(isLive) };
-  const dead = [...rule.from, ...rule.to].filter((selector) => !isLive(selector)).join(", ");
-  if (live.from.length === 0 || live.to.length === 0) {
+  const { rule: live, lost } = portableRule(rule, access, emptyGroups);
+  const dead = lost.join(", ");
+  if (live === undefined) {
     notes.push(`The rule ${rule.name} is not carried over: it allows nothing, because ${dead} selects nothing.`);
     return [];
   }

@@ -14,11 +14,11 @@ import { type Cidr, isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr"
 import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { Refusal } from "../base/refusal.ts";
 import { reservedAddresses } from "../checks/address-reuse.ts";
-import { type Draft, deviceRangeOf, type Edit, written } from "../checks/draft.ts";
 import { enrolledDeviceNamed, knownDevicesOf } from "../devices/enrolled.ts";
 import { clientNames } from "../records/client-names.ts";
 import { deviceServiceOf } from "../records/device-service.ts";
 import type { RecordView } from "../records/view.ts";
+import { type Draft, deviceRangeOf, type Edit, written } from "../resources/draft.ts";
 import { membersOf } from "./empty-draft.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
 import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";

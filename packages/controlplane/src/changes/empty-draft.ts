@@ -1,8 +1,8 @@
 import type { PeerId } from "@arctic/core";
 import { parseCidr } from "@arctic/core/cidr";
-import type { Draft } from "../checks/draft.ts";
 import { gatewayReportOf } from "../records/gateway-record.ts";
 import type { RecordView } from "../records/view.ts";
+import type { Draft } from "../resources/draft.ts";
 
 /** Returns the peer's present state, as a draft without edits. */
 export function emptyDraft(peer: RecordView): Draft {

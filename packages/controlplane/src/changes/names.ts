@@ -3,7 +3,7 @@
 import { valueOfDomain, valueOfServer } from "@arctic/client/schema";
 import type { Authored, ForwardedDomain, NamedServer, Policy } from "@arctic/core/access";
 import { CLUSTER_DOMAIN } from "@arctic/core/internal";
-import type { Edit } from "../checks/draft.ts";
+import type { Edit } from "../resources/draft.ts";
 import { checkConditions, etagOf } from "./conditions.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
 import type { Planned } from "./planned.ts";

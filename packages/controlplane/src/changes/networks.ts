@@ -16,7 +16,7 @@ import {
 } from "@arctic/core/access";
 import { hostSelectedBy, selectorOfPeer, selectorsOf } from "@arctic/core/internal";
 import { Refusal } from "../base/refusal.ts";
-import { type Edit, itemsAfter, untouched } from "../checks/draft.ts";
+import { type Edit, itemsAfter, untouched } from "../resources/draft.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
 import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
 import { needsWrite } from "./statements.ts";

@@ -8,7 +8,7 @@ import { faultText } from "@arctic/core/faults";
 import { DELEGATION } from "@arctic/core/internal";
 import { jsonFromBody } from "../base/json-body.ts";
 import { Refusal } from "../base/refusal.ts";
-import { type Draft, deviceRangeOf, type Edit } from "../checks/draft.ts";
+import { type Draft, deviceRangeOf, type Edit } from "../resources/draft.ts";
 import { checkConditions, etagOf } from "./conditions.ts";
 import { gatewayFault } from "./devices.ts";
 import type { Requested } from "./items.ts";

@@ -3,7 +3,7 @@
 import { contains, type Device, networksOfDevice } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
 import { selectorsOf } from "@arctic/core/internal";
-import { type Draft, type Edit, type EditRefusal, itemsAfter, untouched, written } from "./draft.ts";
+import { type Draft, type Edit, type EditRefusal, itemsAfter, untouched, written } from "../resources/draft.ts";
 
 /** The single addresses that networks, rules, servers and domains name. */
 export function reservedAddresses({ present, networks, rules, servers, domains }: Draft): string[] {

@@ -3,7 +3,7 @@
 import { networksOfDevice, overlaps } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
 import { delegatedGroups } from "@arctic/core/internal";
-import { type Draft, delegationAfter, type Edit, type EditRefusal, itemsAfter, lansAmong } from "./draft.ts";
+import { type Draft, delegationAfter, type Edit, type EditRefusal, itemsAfter, lansAmong } from "../resources/draft.ts";
 
 /** The names and the LANs of a network, a device or a server. */
 interface Item {

@@ -11,7 +11,7 @@ import { parseAddress } from "@arctic/core/cidr";
 import { fault, faultText } from "@arctic/core/faults";
 import { answersItself, selectorsOf } from "@arctic/core/internal";
 import { faultOfDomain } from "../names/forwarding.ts";
-import { type Draft, type Edit, type EditRefusal, itemsAfter, untouched } from "./draft.ts";
+import { type Draft, type Edit, type EditRefusal, itemsAfter, untouched } from "../resources/draft.ts";
 
 const MAX_LISTED = 5;
 

@@ -9,12 +9,12 @@ import {
   narrowedRuleText,
   type Revocation,
   revocationText,
-  selectsAny,
   skippedDeviceText,
   withoutAbsentDevices,
 } from "../plan/revoked-keys.ts";
 import type { Plan } from "../plan/steps.ts";
 import { accessIn } from "../resources/access.ts";
+import { selectsAny } from "../resources/rule.ts";
 import type { State } from "../resources/state.ts";
 import { entriesOf } from "./batch.ts";
 

@@ -8,9 +8,10 @@ import {
   valueOfNetwork,
   valueOfRule,
 } from "@arctic/client/schema";
+import type { PolicyLists } from "../resources/resource.ts";
 import type { State } from "../resources/state.ts";
 import { settingsOf, subjectsIn, titleOf } from "../resources/state.ts";
-import type { PolicyLists, ResourceType } from "../resources/table.ts";
+import type { ResourceType } from "../resources/table.ts";
 import { RESOURCE_TYPES, RESOURCES } from "../resources/table.ts";
 import type { Step } from "./planner.ts";
 import { subjectAfter } from "./planner.ts";

@@ -2,6 +2,8 @@
 
 import type { RevokedKey } from "@arctic/client/schema";
 import type { Access, Rule } from "@arctic/core/access";
+import { selectorsOf } from "@arctic/core/internal";
+import { narrowedRule, selectsAny } from "../resources/rule.ts";
 
 /** `revoked_by` is a client's name or id. */
 export type Revocation = Omit<RevokedKey, "revoked_by"> & { readonly revoked_by: string };
@@ -21,32 +23,22 @@ export function skippedDeviceText(name: string, revocation: Revocation): string 
 }
 
 /**
- * Removes a rule's selectors that match only absent devices, which an agent would refuse. Returns the same object if
- * there are no such selectors, and `undefined` if a side becomes empty.
+ * Removes a rule's selectors that match only absent devices, which an agent would refuse. See {@link narrowedRule}.
  * @param access the networks after the plan
  * @param isAbsent whether a selector matches a device that the plan leaves out
  */
-export function withoutAbsentDevices<T extends Pick<Rule, "from" | "to">>(
+export function withoutAbsentDevices<T extends Rule>(
   rule: T,
   access: Access,
   isAbsent: (selector: string) => boolean,
 ): T | undefined {
-  const isKept = (selector: string) => !isAbsent(selector) || selectsAny(access, selector);
-  const from = rule.from.filter(isKept);
-  const to = rule.to.filter(isKept);
-  if (from.length === 0 || to.length === 0) return undefined;
-  return from.length === rule.from.length && to.length === rule.to.length ? rule : { ...rule, from, to };
-}
-
-/** Whether a rule's selector matches a LAN or a device. */
-export function selectsAny(access: Access, selector: string): boolean {
-  return access.select(selector).networks.some(({ isInternet }) => !isInternet);
+  return narrowedRule(rule, (selector) => !isAbsent(selector) || selectsAny(access, selector));
 }
 
 /** Describes how {@link withoutAbsentDevices} changed a rule. */
-export function narrowedRuleText(rule: Pick<Rule, "from" | "to">, narrowed: typeof rule | undefined): string {
+export function narrowedRuleText(rule: Rule, narrowed: Rule | undefined): string {
   if (narrowed === undefined) return "one of its sides has only devices whose keys are revoked, so it is left out";
-  const kept = [...narrowed.from, ...narrowed.to];
-  const dropped = new Set([...rule.from, ...rule.to].filter((selector) => !kept.includes(selector)));
+  const kept = selectorsOf(narrowed);
+  const dropped = new Set(selectorsOf(rule).filter((selector) => !kept.includes(selector)));
   return `it applies without ${[...dropped].join(", ")}, because of a revoked key`;
 }

@@ -2,7 +2,7 @@ import type { LiveRecord } from "@arctic/core";
 import type { GatewayHost } from "@arctic/core/access";
 import { Policy, SESSION_CLAIMS } from "@arctic/core/access";
 import { DEVICE_LOG, ENROLMENTS } from "@arctic/core/internal";
-import type { PolicyLists } from "../resources/table.ts";
+import type { PolicyLists } from "../resources/resource.ts";
 import { gatewayHostsOf } from "./gateway-hosts.ts";
 import type { NodeView, PlanSource } from "./view.ts";
 

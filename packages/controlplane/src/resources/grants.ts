@@ -2,18 +2,11 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { RouteInput } from "@arctic/client/schema";
-import {
-  type Access,
-  contains,
-  endOfDevice,
-  joinPorts,
-  lansBehind,
-  type Network,
-  parsePorts,
-  type Rule,
-} from "@arctic/core/access";
-import { parseCidr } from "@arctic/core/cidr";
-import { endOfRule } from "@arctic/core/internal";
+import type { Access, Network, Rule } from "@arctic/core/access";
+import { deviceGrants } from "./device.ts";
+import { networkGrants } from "./network.ts";
+import { covers, hasNewItem } from "./resource.ts";
+import { ruleGrants } from "./rule.ts";
 
 /** Returns a step's line of output, marked if the step grants access. */
 export function withGrantMark(text: string, isGranting: boolean): string {
@@ -84,18 +77,6 @@ function selectorsInRules(access: Access): ReadonlySet<string> {
   return selectors;
 }
 
-function deviceGrants(before: Settings, after: Settings): boolean {
-  const hasLargerLan = lansBehind(after).some((lan) => !lansBehind(before).some((old) => covers(old, lan)));
-  return (
-    after.public_key !== before.public_key ||
-    // A rule may name the new address.
-    after.address !== before.address ||
-    endOfDevice(after) > endOfDevice(before) ||
-    hasNewItem(before.groups, after.groups) ||
-    hasLargerLan
-  );
-}
-
 function delegationGrants(before: Settings, after: Settings): boolean {
   return (
     ["issuer", "client_id", "range"].some((field) => after[field] !== before[field]) ||
@@ -103,46 +84,4 @@ function delegationGrants(before: Settings, after: Settings): boolean {
     Number(after.max_age_seconds || Infinity) > Number(before.max_age_seconds || Infinity) ||
     ["groups", "peer_ids"].some((field) => hasNewItem(before[field], after[field]))
   );
-}
-
-function networkGrants(before: Network | undefined, after: Network, { rules }: Access): boolean {
-  const isWider =
-    before === undefined ||
-    !covers(before.cidr, after.cidr) ||
-    !covers(before.as ?? before.cidr, after.as ?? after.cidr) ||
-    hasNewItem(before.groups, after.groups) ||
-    hasNewItem(before.peer_ids, after.peer_ids);
-  const selections = isWider ? rules.flatMap(({ from, to }) => [...from, ...to]) : [];
-  return selections.some(({ networks }) => networks.some(({ name }) => name === after.name));
-}
-
-function ruleGrants(before: Rule, after: Rule, access: Access): boolean {
-  const addressesOf = (side: readonly string[]) => side.flatMap((selector) => access.select(selector).addresses);
-  const isWider = (side: "from" | "to") => {
-    const allowed = addressesOf(before[side]);
-    const added = addressesOf(after[side].filter((selector) => !before[side].includes(selector)));
-    return added.some((cidr) => !allowed.some((outer) => contains(outer, cidr)));
-  };
-  const portsOf = (...rules: Rule[]) =>
-    JSON.stringify(joinPorts(rules.map(({ ports }) => ports?.flatMap((text) => parsePorts(text) ?? []))));
-  return (
-    endOfRule(after) > endOfRule(before) ||
-    (after.opens_gateways === true && !before.opens_gateways) ||
-    after.to.some((selector) => access.select(selector).isGateway && !before.to.includes(selector)) ||
-    isWider("from") ||
-    isWider("to") ||
-    portsOf(before, after) !== portsOf(before)
-  );
-}
-
-/** Whether one CIDR contains another. `undefined` stands for all addresses. */
-function covers(outer: unknown, inner: unknown): boolean {
-  if (outer === undefined) return true;
-  const outerCidr = parseCidr(String(outer));
-  const innerCidr = parseCidr(String(inner));
-  return outerCidr !== undefined && innerCidr !== undefined && contains(outerCidr, innerCidr);
-}
-
-function hasNewItem(before: unknown, after: unknown): boolean {
-  return (after as readonly string[]).some((item) => !(before as readonly string[]).includes(item));
 }

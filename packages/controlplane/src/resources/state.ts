@@ -4,7 +4,8 @@ import type { Settings } from "@arctic/client/portable";
 import type { AccessStatus, Person } from "@arctic/client/schema";
 import type { GatewayHost } from "@arctic/core/access";
 import { isSuspended } from "@arctic/core/access";
-import type { ItemByType, PolicyLists, ResourceType } from "./table.ts";
+import type { PolicyLists } from "./resource.ts";
+import type { ItemByType, ResourceType } from "./table.ts";
 import { RESOURCE_TYPES, RESOURCES, resourceOf } from "./table.ts";
 
 /** One item of a resource, a peer or a service. A renamed item keeps its id. */

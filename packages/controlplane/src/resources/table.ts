@@ -4,34 +4,14 @@
  */
 
 import type { Settings } from "@arctic/client/portable";
-import type { PolicyChange } from "@arctic/client/schema";
-import type { Delegation, Device, Failover, ForwardedDomain, NamedServer, Network, Rule } from "@arctic/core/access";
+import type { Device, Failover, ForwardedDomain, NamedServer, Network, Rule } from "@arctic/core/access";
 import { DEFAULT_CLUSTER_DOMAIN } from "@arctic/core/access";
 import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 import { DELEGATION_SETTINGS, delegationFrom, settingsOfDelegation } from "./delegation.ts";
-
-/** The policy, as the API lists it or as an agent holds it. An absent list counts as empty. */
-export interface PolicyLists {
-  readonly networks?: readonly Network[] | undefined;
-  readonly deviceRange?: string | undefined;
-  readonly deviceDefaults?: object | undefined;
-  readonly failovers?: readonly Omit<Failover, "public_key">[] | undefined;
-  /** May include enrolled devices, which are not resources. */
-  readonly devices?: readonly ListedDevice[] | undefined;
-  readonly suspensions?: readonly ItemByType["suspension"][] | undefined;
-  readonly revokedKeys?: readonly { readonly device: string; readonly public_key: string }[] | undefined;
-  readonly delegation?: Delegation | undefined;
-  readonly blocks?: readonly ItemByType["block"][] | undefined;
-  readonly clusterDomain?: { readonly domain: string; readonly etag?: string } | undefined;
-  readonly servers?: readonly NamedServer[] | undefined;
-  readonly domains?: readonly ForwardedDomain[] | undefined;
-  readonly rules?: readonly Rule[] | undefined;
-}
-
-interface ListedDevice extends Omit<Device, "address"> {
-  readonly person?: object | undefined;
-  readonly suspension?: Pick<Device, "expires_at"> | undefined;
-}
+import { DEVICE } from "./device.ts";
+import { NETWORK } from "./network.ts";
+import type { Block, Resource, Suspension } from "./resource.ts";
+import { RULE } from "./rule.ts";
 
 /** The settings of each type of resource. */
 export interface ItemByType {
@@ -40,12 +20,10 @@ export interface ItemByType {
   defaults: Settings;
   failover: Failover;
   device: Device;
-  /** `name` is the device's name. */
-  suspension: { readonly name: string; readonly public_key?: string };
+  suspension: Suspension;
   revoked_key: { readonly name: string; readonly public_key: string };
   delegation: Settings;
-  /** `name` is the person's id. */
-  block: { readonly name: string; readonly description?: string | undefined };
+  block: Block;
   cluster_domain: { readonly name: string };
   server: NamedServer;
   domain: ForwardedDomain;
@@ -54,35 +32,9 @@ export interface ItemByType {
 
 export type ResourceType = keyof ItemByType;
 
-export interface Resource {
-  /** The resource's type in a change set. */
-  readonly change: PolicyChange["type"];
-  /** The plural for people. For a setting, its name with an article. */
-  readonly label: string;
-  /** The fields that an operator sets, apart from the name. */
-  readonly fields: readonly string[];
-  /** The fields that an agent chooses if a change leaves them out. An existing item keeps their values. */
-  readonly chosenFields?: readonly string[];
-  /** The value with which a change turns off a chosen field. */
-  readonly offByField?: Settings;
-  /** Present if the resource is a setting, of which a cluster has at most one. Its record is `setting:ID`. */
-  readonly settingId?: string;
-  /** True if the resource locks somebody out. Only its own command lifts a lock: no file, rollback or merge does. */
-  readonly isLock?: true;
-  /** A setting with its default value has no item. */
-  itemsIn(lists: PolicyLists): readonly object[] | undefined;
-  /** Returns the value of a change, if it differs from the settings. `undefined` settings are a deletion. */
-  changeValueOf?(settings: Settings | undefined): object | null;
-}
-
 /** A resource comes after the resources to which it can refer. */
 export const RESOURCES: Readonly<Record<ResourceType, Resource>> = {
-  network: {
-    change: "network",
-    label: "networks",
-    fields: Object.keys(POLICY_FIELDS.network),
-    itemsIn: ({ networks }) => networks,
-  },
+  network: NETWORK,
   range: {
     change: "device_range",
     label: "the device range",
@@ -108,13 +60,7 @@ export const RESOURCES: Readonly<Record<ResourceType, Resource>> = {
     chosenFields: ["public_key"],
     itemsIn: ({ failovers }) => failovers,
   },
-  device: {
-    change: "device",
-    label: "devices",
-    fields: Object.keys(POLICY_FIELDS.device),
-    chosenFields: ["address"],
-    itemsIn: ({ devices }) => devices?.filter(({ person }) => person === undefined),
-  },
+  device: DEVICE,
   suspension: {
     change: "suspension",
     label: "suspensions",
@@ -168,14 +114,7 @@ export const RESOURCES: Readonly<Record<ResourceType, Resource>> = {
     fields: Object.keys(POLICY_FIELDS.domain),
     itemsIn: ({ domains }) => domains,
   },
-  rule: {
-    change: "rule",
-    label: "rules",
-    fields: Object.keys(POLICY_FIELDS.rule),
-    chosenFields: ["opens_gateways"],
-    offByField: { opens_gateways: false },
-    itemsIn: ({ rules }) => rules,
-  },
+  rule: RULE,
 };
 
 export const RESOURCE_TYPES = Object.keys(RESOURCES) as readonly ResourceType[];

@@ -1,11 +1,9 @@
 import type { ClusterView } from "@arctic/controlplane";
-import { liveServices } from "@arctic/controlplane/agent";
+import { deviceFrom, domainFrom, liveServices, ruleFrom, serverFrom } from "@arctic/controlplane/agent";
 import type { Policy } from "@arctic/core/access";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { accessStatusOf } from "../policy/approvals.ts";
-import { deviceFrom } from "../policy/devices.ts";
-import { domainFrom, serverFrom } from "../policy/names.ts";
-import { networkFrom, ruleFrom, sceneOf } from "../policy/networks.ts";
+import { networkFrom, sceneOf } from "../policy/networks.ts";
 import type { ApiContext } from "../resources/context.ts";
 import { allPeers } from "../resources/peers.ts";
 import { serviceStates } from "../resources/service-records.ts";

@@ -1,9 +1,8 @@
 /** Lists and dismisses the conflicts between operators' concurrent edits. */
 
-import type { Conflict } from "@arctic/client/schema";
 import { dismissalStatements } from "@arctic/client/signing";
 import { conflictText } from "@arctic/controlplane";
-import { clientNames, isSameValue, Refusal } from "@arctic/controlplane/agent";
+import { conflictsOf, isSameValue, Refusal } from "@arctic/controlplane/agent";
 import type { Subject } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -49,26 +48,4 @@ export function conflictFaults(peer: LocalPeer): Fault[] {
       const { title, kept, discarded } = conflictText(conflict);
       return fault("edit_conflict", { subject: conflict.subject, title, kept, discarded: discarded.join("; ") });
     });
-}
-
-function conflictsOf({ policy, node }: LocalPeer): Conflict[] {
-  if (policy.conflicts.length === 0) return [];
-  const authors = clientNames(node);
-  const withAuthor = (version: Conflict["kept"]): Conflict["kept"] => ({
-    ...version,
-    changed_by_name: authors.get(version.changed_by),
-  });
-  return policy.conflicts.map(({ subject, kept, discarded }) => {
-    const [prefix = "", firstName = ""] = subject.split(":");
-    // The subjects of a network and of its names both use the network's first name.
-    const type = prefix === "name" ? "network" : prefix;
-    const renamed = type === "network" ? policy.networks.find(({ first_name }) => first_name === firstName) : undefined;
-    return {
-      subject,
-      type,
-      name: renamed?.name ?? firstName,
-      kept: withAuthor(kept),
-      discarded: discarded.map(withAuthor),
-    };
-  });
 }

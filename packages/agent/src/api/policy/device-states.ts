@@ -1,5 +1,7 @@
 /** Says whether a device is connected, and if not, why. `access check`, `trace` and the dashboard all show this one state. */
+
 import type { DeviceState, QueryOf } from "@arctic/client/schema";
+import { ownerFrom } from "@arctic/controlplane/agent";
 import { type PeerId, versionAt } from "@arctic/core";
 import {
   type AnyDevice,
@@ -29,16 +31,6 @@ export const deviceStateHandlers: Pick<Handlers, "listDeviceStates"> = {
 /** Enrolled devices are listed only on request. A caller that prunes the devices which it does not know would delete them. */
 export function listedDevices({ policy }: LocalPeer, { enrolled }: QueryOf<"listDevices">): Policy["allDevices"] {
   return enrolled === "true" ? policy.allDevices : policy.devices;
-}
-
-export function ownerFrom({
-  id,
-  name,
-  has_lease,
-  lease_ends_at,
-  is_blocked,
-}: Person): NonNullable<DeviceState["person"]> {
-  return { id, name, has_lease, lease_ends_at, is_blocked };
 }
 
 /** Returns the states of up to 1,000 devices, in the given order. Queries each of their gateways once. */

@@ -1,40 +1,30 @@
 import { statementsOf } from "@arctic/client/internal";
 import type { Device, DeviceDefaults } from "@arctic/client/schema";
-import { deviceRangeOf, enrolledDeviceNamed, withDetail } from "@arctic/controlplane";
+import { deviceRangeOf, enrolledDeviceNamed } from "@arctic/controlplane";
 import {
   checkConditions,
   clientNames,
   deviceFilesOf,
+  deviceFrom,
   emptyDraft,
-  etagFor,
   etagOf,
   etagOfDefaults,
   existing,
-  gatewayFault,
-  gatewaysWithoutKey,
   knowledgeFor,
+  type RecordView,
   Refusal,
   refuseIfEnrolled,
   revocationToLift,
 } from "@arctic/controlplane/agent";
-import {
-  type AnyDevice,
-  type Authored,
-  type Device as DeviceValue,
-  endOfDevice,
-  failoverOf,
-  networksOfDevice,
-} from "@arctic/core/access";
-import { fault, faultText } from "@arctic/core/faults";
+import type { Device as DeviceValue } from "@arctic/core/access";
 import type { DeviceReport } from "@arctic/dataplane";
-import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, enactAll } from "../access/enact.ts";
 import { announcementsFor } from "../changes/plan.ts";
 import { enactChange } from "../changes/single.ts";
 import { pageOf } from "../http/page.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
-import { listedDevices, ownerFrom } from "./device-states.ts";
+import { listedDevices } from "./device-states.ts";
 
 export const deviceHandlers: Pick<
   Handlers,
@@ -109,31 +99,6 @@ function revokeKeyOf(call: Call<"deleteDevice">, { name, public_key }: DeviceVal
   enactAll(call, statementsOf({ type: "revoked_key", name, value: { public_key } }, { knowledge }), { public_key });
 }
 
-export function deviceFrom(peer: LocalPeer, device: AnyDevice & Authored, now: number): Device {
-  const { access } = peer.policy;
-  const is_expired = endOfDevice(device) <= now;
-  const [conflict] = networksOfDevice(device).flatMap(({ name }) => access.conflictFacts(name) ?? []);
-  const sessionPeer = peer.policy.sessions.gatewayOf(device);
-  const gateway = is_expired ? undefined : gatewayFault(peer, sessionPeer);
-  const failover = is_expired ? undefined : failoverOf(peer.policy.failovers, device.peer_id);
-  const [withoutKey] = failover === undefined ? [] : gatewaysWithoutKey(peer, failover);
-  const faults = [conflict && fault("device_conflict", conflict), gateway, withoutKey?.fault].flatMap(
-    (one) => one ?? [],
-  );
-  return {
-    ...(device as unknown as Device),
-    ...peer.policy.originOfDevice(device.name),
-    is_expired,
-    suspension: peer.policy.suspensions.get(device.public_key),
-    session_peer_id: sessionPeer === device.peer_id ? undefined : sessionPeer,
-    person: device.person && ownerFrom(device.person),
-    // The lease of an enrolled device changes with each renewal, and must not fail a deletion.
-    etag: device.person === undefined ? etagFor(peer.policy, device) : etagOf(device.public_key),
-    faults: faults.map(withDetail),
-    problem: faults[0] && faultText(faults[0]),
-  };
-}
-
 function withTunnel(call: Pick<Call<"getDevice">, "peer" | "params" | "context">) {
   const peer = call.peer();
   const device = existing("device", call.params.name, peer.policy.allDevices);
@@ -169,7 +134,7 @@ async function statusOf(call: Call<"listDevices">, devices: readonly DeviceValue
     report && isOwn(device) ? (byKey.get(device.public_key) ?? { bytes_in: 0, bytes_out: 0 }) : undefined;
 }
 
-function rangeOf(peer: LocalPeer): string | undefined {
+function rangeOf(peer: RecordView): string | undefined {
   return deviceRangeOf(emptyDraft(peer));
 }
 
@@ -181,6 +146,6 @@ export const deviceDefaultsHandlers: Pick<Handlers, "getDeviceDefaults" | "putDe
   },
 };
 
-function defaultsOf({ policy }: LocalPeer): DeviceDefaults {
+function defaultsOf({ policy }: RecordView): DeviceDefaults {
   return { ...policy.deviceDefaults, etag: etagOfDefaults(policy) } as DeviceDefaults;
 }

@@ -1,10 +1,4 @@
-/** Lists and changes the groups of gateways that share a key for devices. */
-
-import type { Failover } from "@arctic/client/schema";
-import { announcedKeysOf, etagFor, existing, gatewaysWithoutKey, isMember } from "@arctic/controlplane/agent";
-import type { Authored, Failover as FailoverValue } from "@arctic/core/access";
-import { faultText } from "@arctic/core/faults";
-import type { LocalPeer } from "../../peer/local-peer.ts";
+import { existing, failoverFrom } from "@arctic/controlplane/agent";
 import { announcementsFor } from "../changes/plan.ts";
 import { enactChange } from "../changes/single.ts";
 import { type Handlers, reply } from "../resources/context.ts";
@@ -23,17 +17,3 @@ export const failoverHandlers: Pick<Handlers, "listFailovers" | "putFailover" | 
     return reply(undefined);
   },
 };
-
-function failoverFrom(peer: LocalPeer, failover: FailoverValue & Authored): Failover {
-  const { public_key, peer_ids } = failover;
-  return {
-    ...failover,
-    peer_ids: [...peer_ids],
-    key_owner_id: peer_ids.find((id) => isMember(peer, id) && announcedKeysOf(peer.bodyOf(id))?.own_key === public_key),
-    without_key: gatewaysWithoutKey(peer, failover).map(({ peer_id, fault }) => ({
-      peer_id,
-      reason: faultText(fault),
-    })),
-    etag: etagFor(peer.policy, failover),
-  };
-}

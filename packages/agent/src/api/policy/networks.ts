@@ -1,19 +1,17 @@
-import type { Network, Rule } from "@arctic/client/schema";
+import type { Network } from "@arctic/client/schema";
 import { addressBesideRouter, withDetail } from "@arctic/controlplane";
-import { etagFor, existing, gatewaysIn, isDown, serviceIdsInto } from "@arctic/controlplane/agent";
-import type { PeerId, ServiceId } from "@arctic/core";
 import {
-  type Authored,
-  faultsOf,
-  faultsOfRule,
-  type Gateways,
-  type Network as NetworkValue,
-  obstaclesTo,
-  type Rule as RuleValue,
-  whyNotCarried,
-} from "@arctic/core/access";
+  etagFor,
+  existing,
+  gatewaysIn,
+  isDown,
+  type RuleScene,
+  ruleFrom,
+  serviceIdsInto,
+} from "@arctic/controlplane/agent";
+import type { PeerId, ServiceId } from "@arctic/core";
+import { type Authored, faultsOf, type Network as NetworkValue, whyNotCarried } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { endOfRule } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { presenceOf } from "../../peer/presence.ts";
 import { stateReportOfPeer } from "../../peer/state-report.ts";
@@ -60,11 +58,8 @@ export const networkHandlers: Pick<
 };
 
 /** The context that all items of a list share. */
-interface Scene {
+interface Scene extends RuleScene {
   readonly peer: LocalPeer;
-  readonly gateways: Gateways;
-  /** The hosts that have an open ticket. */
-  readonly invited: ReadonlySet<string>;
   readonly planFaults: (gateway: PeerId) => Fault | undefined;
   /** The gateways that may be up or down. */
   readonly unknown: ReadonlySet<PeerId>;
@@ -74,7 +69,7 @@ export function sceneOf(peer: LocalPeer, { tickets, clock }: Pick<ApiContext, "t
   const invited = new Set(openTickets(peer, tickets, clock.now()).tickets.map(({ id }) => id));
   const { unknown } = presenceOf(peer);
   const planFaults = (id: PeerId) => (hasCurrentReport(peer, unknown, id) ? planFaultOf(peer, id) : undefined);
-  return { peer, gateways: gatewaysIn(peer.planSource()), invited, planFaults, unknown };
+  return { peer, gateways: gatewaysIn(peer.planSource()), invited, planFaults, unknown, now: clock.now() };
 }
 
 /** The last report of a peer is outdated if the peer is down, or may be down. */
@@ -141,19 +136,3 @@ function stateOf(peer: LocalPeer, network: NetworkValue): Pick<Network, "state" 
     BEST_FIRST.flatMap((wanted) => seen.filter((one) => one.state === wanted))[0] ?? {};
   return { state, ...(reason === undefined ? {} : { reason }) };
 }
-
-export function ruleFrom({ peer, gateways, invited }: Scene, rule: RuleValue & Authored): Rule {
-  const { access } = peer.policy;
-  const is_expired = rule.expires_at === undefined ? undefined : endOfRule(rule) <= peer.clock.now();
-  const found = is_expired ? [] : faultsOfRule(rule, access, gateways);
-  const isInvited = (name: string) => access.select(name).networks[0]?.peer_ids.every((id) => invited.has(id));
-  const faults = found
-    .filter(({ facts }) => facts.network === undefined || !isInvited(facts.network))
-    .slice(0, MAX_FAULTS)
-    .map(withDetail);
-  const problem = found.length === 0 ? undefined : obstaclesTo(rule, access, gateways).join("; ");
-  return { ...(rule as Rule), is_expired, etag: etagFor(peer.policy, rule), ...(problem && { problem }), faults };
-}
-
-/** A list of rules has to fit into a relayed response. */
-const MAX_FAULTS = 8;

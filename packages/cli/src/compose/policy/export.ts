@@ -2,7 +2,7 @@
 
 import type { DelegationInput, Failover } from "@arctic/client";
 import { valueOfDelegation } from "@arctic/client/schema";
-import { accessOf, wireguardKeyText } from "@arctic/controlplane";
+import { accessOf, portableRule, wireguardKeyText } from "@arctic/controlplane";
 import type { Access } from "@arctic/core/access";
 import { DEFAULT_CLUSTER_DOMAIN, lanNameOf } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
@@ -75,21 +75,14 @@ export function exportedAccess(
         masquerade: masquerade || undefined,
       };
     });
-  const known = (side: readonly string[]) =>
-    side.filter(
-      (selector) =>
-        empty_groups.includes(selector) ||
-        access.select(selector).isGateway ||
-        access.select(selector).addresses.length > 0,
-    );
   const rules = (observed?.rules ?? []).flatMap((given) => {
-    const { name, from, to } = given;
-    const rule = { name, ...fieldsOf(POLICY_FIELDS.rule, given), from: known(from), to: known(to) };
-    const lost = [...from, ...to].filter((selector) => known([selector]).length === 0).join(", ");
-    const isKept = rule.from.length > 0 && rule.to.length > 0;
-    if (lost !== "")
-      leaveOut(`${isKept ? "a part of " : ""}the rule ${name}, because no network of the file matches ${lost}`);
-    return isKept ? rule : [];
+    const { name } = given;
+    const { rule, lost } = portableRule({ name, ...fieldsOf(POLICY_FIELDS.rule, given) }, access, empty_groups);
+    if (lost.length > 0)
+      leaveOut(
+        `${rule ? "a part of " : ""}the rule ${name}, because no network of the file matches ${lost.join(", ")}`,
+      );
+    return rule ?? [];
   });
   const { etag: _, ...defaults } = observed?.deviceDefaults ?? {};
   const failovers = exportedFailovers(observed?.failovers ?? [], names, leaveOut);
