@@ -244,6 +244,24 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     expect(await ssh()).toMatchObject({ from: ["lab"], to: ["hq"], ports: ["tcp/22"] });
   });
 
+  it("gives a rule an exception, and removes it", async () => {
+    const row = page.getByRole("row", { name: /^ssh / });
+    const save = async (except: string, effect: RegExp) => {
+      await follow("Access");
+      await row.getByRole("link", { name: "Edit" }).click();
+      await page.locator('input[name="Except"]').fill(except);
+      await press("Review");
+      await page.getByText(effect).waitFor();
+      await press("Save");
+      await row.waitFor();
+    };
+    await save("10.0.0.128/25", /^Closes lab .* hq .*tcp\/22/);
+    await row.getByText("10.0.0.128/25").waitFor();
+    await save("", /^Opens lab .* hq .*tcp\/22/);
+    await row.getByText("10.0.0.128/25").waitFor({ state: "hidden" });
+    expect((await cluster.at(0).client.allRules()).map(({ except }) => except)).not.toContainEqual(expect.anything());
+  });
+
   it("renames a network, and its rules follow", async () => {
     await follow("Access");
     await page

@@ -97,6 +97,7 @@ export {
 } from "./resources/configuration.ts";
 export { delegationFrom, settingsOfDelegation } from "./resources/delegation.ts";
 export { type Draft, deviceRangeOf, type Edit, itemsAfter, untouched, written } from "./resources/draft.ts";
+export { flawOfExceptions, idleText } from "./resources/exceptions.ts";
 export { grantsAccess, peerGrants, serviceGrants, withGrantMark } from "./resources/grants.ts";
 export type { PolicyLists } from "./resources/resource.ts";
 export { portableRule, selectsAny } from "./resources/rule.ts";

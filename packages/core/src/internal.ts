@@ -4,13 +4,14 @@ export { NOT_PUBLIC } from "./access/access.ts";
 export { DEFAULTS_FIELDS, isClientIpv6 } from "./access/devices.ts";
 export { answersItself, DNS_LIMITS, isDnsName, OWN_NAMES } from "./access/dns.ts";
 export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns-readers.ts";
+export { escapesException } from "./access/exceptions.ts";
 export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export { hostSelectedBy, selectorOfFormer, selectorOfPeer } from "./access/gateway-selectors.ts";
 export { ownAddressesIn } from "./access/gateways.ts";
 export type { HostPorts } from "./access/grants.ts";
-export { LEVEL_FIELDS } from "./access/level.ts";
+export { ignoresExceptions, LEVEL_FIELDS } from "./access/level.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
-export { endOfRule, mapSelectors, type Selectors, selectorsOf } from "./access/rules.ts";
+export { endOfRule, mapSelectors, markedServer, type Selectors, selectorsOf, serverMarkedBy } from "./access/rules.ts";
 export {
   claimValues,
   DELEGATION_FIELDS,
@@ -43,7 +44,7 @@ export {
   personNamedBy,
   personSelector,
 } from "./access/sign-in/records.ts";
-export { partsOf } from "./access/sites.ts";
+export { partsOf, uncut } from "./access/sites.ts";
 export { isShadow } from "./access/stored/shadow-records.ts";
 export { isName } from "./access/values.ts";
 export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";

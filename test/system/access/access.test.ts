@@ -117,6 +117,22 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     }
   });
 
+  test.each(["a", "b"] as const)("%s alone refuses the clients and servers that a rule leaves out", async (host) => {
+    const whole = rule("branches", "all");
+    await gateways.apply(NETWORKS, [whole]);
+    const except = ["10.71.1.128/25", "10.71.3.200/32", "hq6"];
+    await gateways.apply(NETWORKS, [{ ...whole, except }, rule("branches", "all", "tcp/7001,udp/7001")], {
+      only: [host],
+    });
+    await expectSeen("client", {
+      ...both("10.71.1.2 10.71.3.2", "10.71.1.2"),
+      ...both("10.71.1.2 10.71.3.200", null),
+      ...both("10.71.1.200 10.71.3.2", null),
+      ...both("fd71:1::2 fd71:3::2", null),
+      ...both("10.71.1.200 10.71.3.200", "10.71.1.200", 7001),
+    });
+  });
+
   test("ping to a network opens neither its broadcast address, nor the gateway's addresses outside a rule", async () => {
     await world.inside("b", "sysctl", "net.ipv4.icmp_echo_ignore_broadcasts=0");
     await gateways.apply(NETWORKS, MESH, { pingsGateways: true });

@@ -75,6 +75,10 @@ export const ruleFlags = (required: boolean) => ({
       required,
     },
   ),
+  except: listFlag(
+    "NETWORKS",
+    "What to leave out of both --from and --to: networks, groups, devices, named servers or CIDRs. In an update, an empty value removes the exceptions.",
+  ),
   ports: listFlag("PORTS", "Such as tcp/80,443,udp/5000-5100,ssh,ping,gre, or all. Default: all."),
   proxy: Flags.boolean({
     allowNo: true,
@@ -119,7 +123,7 @@ export function networkFieldsFrom(flags: NetworkFlags, peers: readonly Peer[]): 
  * `undefined`. `--expires never` sets `expires_at` to `undefined`.
  */
 export function ruleFieldsFrom(
-  flags: Partial<Record<"from" | "to" | "ports", readonly string[] | undefined>> &
+  flags: Partial<Record<"from" | "to" | "except" | "ports", readonly string[] | undefined>> &
     Pick<RuleInput, "proxy" | "description"> & {
       readonly expires?: string | undefined;
       readonly "open-gateways"?: boolean | undefined;
@@ -130,10 +134,11 @@ export function ruleFieldsFrom(
     if (values.length > 0) return values;
     throw usageFailure(`--${name} is empty.`, `To allow everything, write --${name} all.`);
   };
-  const { from, to, ports, proxy, expires, "open-gateways": opens_gateways } = flags;
+  const { from, to, except, ports, proxy, expires, "open-gateways": opens_gateways } = flags;
   return {
     ...(from === undefined ? {} : { from: filled("from", from) }),
     ...(to === undefined ? {} : { to: filled("to", to) }),
+    ...(except === undefined ? {} : { except: listFrom("--except", except, readSelector) }),
     ...(ports === undefined ? {} : { ports: valueFrom("--ports", ports.join(), readPortList) }),
     ...(proxy === undefined ? {} : { proxy: proxy ? undefined : false }),
     ...(opens_gateways === undefined ? {} : { opens_gateways }),

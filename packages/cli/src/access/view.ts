@@ -46,6 +46,7 @@ export function rulesTable(rules: readonly Rule[], paint: Paint): string {
       { head: "name", cell: ({ name }) => name },
       { head: "from", cell: ({ from }) => from.join(",") },
       { head: "to", cell: ({ to }) => to.join(",") },
+      { head: "except", cell: ({ except = [] }) => except.join(",") },
       { head: "ports", cell: ({ ports }) => ports?.join(",") ?? "all" },
       ...(rules.some(({ proxy }) => proxy === false)
         ? [{ head: "proxy", cell: ({ proxy }: Rule) => (proxy === false ? "no" : "yes") }]
@@ -72,10 +73,11 @@ export function networkText(network: Network, peers: readonly Peer[]): string {
 }
 
 /** Describes a rule, for example `branches → hq on tcp/443`. */
-export function ruleText(rule: Pick<Rule, "from" | "to" | "ports" | "proxy" | "expires_at">): string {
-  const { from, to, ports, proxy, expires_at } = rule;
+export function ruleText(rule: Pick<Rule, "from" | "to" | "except" | "ports" | "proxy" | "expires_at">): string {
+  const { from, to, except = [], ports, proxy, expires_at } = rule;
   return [
     `${from.join(",")} → ${to.join(",")} on ${ports?.join(",") ?? "all ports"}`,
+    ...(except.length === 0 ? [] : [`except ${except.join(",")}`]),
     ...(proxy === false ? ["without the proxy"] : []),
     ...(expires_at === undefined || expires_at === "never" ? [] : [`until ${expiryCell({ expires_at })}`]),
   ].join(", ");

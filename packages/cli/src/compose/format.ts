@@ -59,6 +59,7 @@ const FIELD_ORDER = [
   "own_prefix_length",
   "from",
   "to",
+  "except",
   "reverse",
   "ports",
   "proxy",

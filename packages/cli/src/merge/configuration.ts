@@ -8,6 +8,7 @@ import {
   changesOf,
   diffToStored,
   groupsIn,
+  idleText,
   isChanging,
   itemsOf,
   peersIn,
@@ -169,13 +170,14 @@ function pinnedSettings(device: Device, older: Side, younger: Side, endpoint: st
 
 /** Drops the selectors that select nothing, because the agent refuses them. Returns nothing if a side becomes empty. */
 function carriedRule(rule: Rule, access: Access, { emptyGroups }: State, notes: string[]): Rule[] {
-  const { rule: live, lost } = portableRule(rule, access, emptyGroups);
+  const { rule: live, lost, idle } = portableRule(rule, access, emptyGroups);
   const dead = lost.join(", ");
   if (live === undefined) {
     notes.push(`The rule ${rule.name} is not carried over: it allows nothing, because ${dead} selects nothing.`);
     return [];
   }
   if (dead !== "") notes.push(`The rule ${rule.name} loses ${dead}, which selects nothing.`);
+  if (idle.length > 0) notes.push(`The rule ${rule.name}: ${idleText(idle)}.`);
   const narrowed = withoutAll(live, access);
   if (narrowed !== live) notes.push(allNote(rule.name));
   return [narrowed];

@@ -3,8 +3,10 @@
  * omission of such a field would widen access. A caller removes the field with a keyword.
  */
 
-/** For each type of resource: the fields that a write must not omit, and the keyword that removes each field. */
-const REMOVAL_KEYWORDS: Readonly<Record<string, Readonly<Record<string, string>>>> = { rule: { expires_at: "never" } };
+/** For each type of resource: the fields that an omission does not remove, and the keyword that does. */
+const REMOVAL_KEYWORDS: Readonly<Record<string, Readonly<Record<string, unknown>>>> = {
+  rule: { expires_at: "never", except: [] },
+};
 
 /**
  * Returns the name of a restricting field that the resource has and that the input omits, or `undefined`.
@@ -19,7 +21,7 @@ export function withExplicitRemovals<T extends object>(type: string, before: obj
   return { ...input, ...Object.fromEntries(omitted(type, before, input)) };
 }
 
-function omitted(type: string, before: object | undefined, input: object): [field: string, keyword: string][] {
+function omitted(type: string, before: object | undefined, input: object): [field: string, keyword: unknown][] {
   const has = (item: object | undefined, field: string) => Reflect.get(item ?? {}, field) !== undefined;
   return Object.entries(REMOVAL_KEYWORDS[type] ?? {}).filter(([field]) => has(before, field) && !has(input, field));
 }

@@ -1,7 +1,7 @@
 /** Rules in the API: the request, the value that an operator signs for it, the reply and the routes. */
 
 import { MOST, readPortList, readSelector } from "@arctic/core/access";
-import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
+import { fieldsOf, POLICY_FIELDS, serverMarkedBy } from "@arctic/core/internal";
 import { foldedWord, momentReader, type Reading } from "@arctic/core/readers";
 import * as z from "zod";
 import { instant, nextCursor, pageQuery, readBy, yesOrNo } from "./common/fields.ts";
@@ -19,6 +19,11 @@ import {
 
 const selectors = z.array(readBy(readSelector, z.string())).min(1).max(MOST.selectors);
 
+/** Also accepts the form in which a reply shows a server that is missing, so that the agent can explain it. */
+function readException(given: unknown): Reading<string> {
+  return typeof given === "string" && serverMarkedBy(given) ? { ok: true, value: given } : readSelector(given);
+}
+
 function readRuleExpiry(given: unknown): Reading<string> {
   return foldedWord(given) === "never" ? { ok: true, value: "never" } : momentReader("expiry", {})(given);
 }
@@ -27,6 +32,11 @@ export const ruleInputSchema = z.strictObject({
   /** Networks, groups, named servers, CIDRs inside networks, or `all`. */
   from: selectors,
   to: selectors,
+  /**
+   * The networks, groups, devices, named servers and CIDRs to leave out of both `from` and `to`. Default: unchanged. An
+   * empty list removes the exceptions.
+   */
+  except: z.array(readBy(readException, z.string())).max(MOST.selectors).optional(),
   /** Such as `tcp/80,443`, `udp/5000-5100`, `https` or `ping`. Absent or `all`: every protocol. */
   ports: readBy(readPortList, z.array(z.string()).min(1).max(MOST.ports).optional()).optional(),
   /** If false, the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. Default: true. */
@@ -50,6 +60,7 @@ export function valueOfRule(input: RuleInput) {
   const {
     from,
     to,
+    except = [],
     ports,
     proxy: _,
     opens_gateways,
@@ -61,6 +72,7 @@ export function valueOfRule(input: RuleInput) {
     ...rest,
     from: unique(from),
     to: unique(to),
+    ...(except.length > 0 && { except: unique(except) }),
     ports: ports && unique(ports),
     ...expiry,
     ...(opens_gateways && { opens_gateways }),
@@ -71,6 +83,7 @@ const ruleSchema = z.object({
   name: z.string(),
   from: z.array(z.string()),
   to: z.array(z.string()),
+  except: z.array(z.string()).optional(),
   ports: z.array(z.string()).optional(),
   /** Present, and false, if the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. */
   proxy: z.boolean().optional(),

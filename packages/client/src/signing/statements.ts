@@ -20,7 +20,14 @@ import {
   versionIdOf,
   withNames,
 } from "@arctic/core/access";
-import { DELEGATION, DELEGATION_FIELDS, POLICY_FIELDS, RESUMED, signedPartsOf } from "@arctic/core/internal";
+import {
+  DELEGATION,
+  DELEGATION_FIELDS,
+  markedServer,
+  POLICY_FIELDS,
+  RESUMED,
+  signedPartsOf,
+} from "@arctic/core/internal";
 import * as z from "zod";
 import { peerId } from "../schema/common/fields.ts";
 import { type DeviceInput, deviceInputSchema, deviceOperations, valueOfDevice } from "../schema/device.ts";
@@ -84,6 +91,10 @@ export const signingFactsSchema = z.object({
   range: z.string().optional(),
   /** For a rule: the value to use unless the request has one. */
   opens_gateways: z.boolean().optional(),
+  /** For a rule: the exceptions to use unless the request has the field. */
+  except: z.array(z.string()).optional(),
+  /** For a rule: those of its exceptions that are named servers. */
+  excepted_servers: z.array(z.string()).optional(),
   /** For the delegation: the maximum age to use unless the request names one. */
   max_age_seconds: z.int().optional(),
   knowledge: knowledgeSchema.optional(),
@@ -99,9 +110,10 @@ const notesOf = (typed: Readonly<Record<string, string>>) => (Object.keys(typed)
 export function ruleStatements(
   name: string,
   body: RuleInput,
-  { typed = {}, opens_gateways }: SigningFacts,
+  { typed = {}, opens_gateways, except: kept, excepted_servers = [] }: SigningFacts,
 ): Statement[] {
-  const input = { ...body, opens_gateways: body.opens_gateways ?? opens_gateways };
+  const except = (body.except ?? kept)?.map((one) => (excepted_servers.includes(one) ? markedServer(one) : one));
+  const input = { ...body, except, opens_gateways: body.opens_gateways ?? opens_gateways };
   const value = withNames(valueOfRule(input), new Map(Object.entries(typed)));
   const rule: Statement = { subject: `rule:${name}`, ...signedPartsOf(POLICY_FIELDS.rule, value, notesOf(typed)) };
   return body.proxy === false ? [rule, { subject: `proxy:${name}`, value: {} }] : [rule];

@@ -2,6 +2,7 @@
 
 import { type Access, contains, type Selection, type Site, without } from "@arctic/core/access";
 import { type Cidr, formatCidr } from "@arctic/core/cidr";
+import { uncut } from "@arctic/core/internal";
 import { hostIn } from "../overview/reach.ts";
 
 export interface HostClass {
@@ -26,9 +27,11 @@ export function hostClassesOf(
   const isPart = (cidr: Cidr): boolean => cidr.prefix > site.addresses.prefix && contains(site.addresses, cidr);
   const partsIn = (side: readonly Selection[]): Cidr[] =>
     side
+      .map(uncut)
       .filter(({ selector, isServer, networks }) => networks.includes(site) && (isServer || selector.includes("/")))
       .flatMap(({ addresses }) => addresses.filter(isPart));
-  const lists = [...sides.map(partsIn), ...routes.filter(isPart).map((route) => [route])];
+  const holesIn = (side: readonly Selection[]): Cidr[] => side.flatMap(({ cut }) => cut?.holes.filter(isPart) ?? []);
+  const lists = [...sides.map(partsIn), ...sides.map(holesIn), ...routes.filter(isPart).map((route) => [route])];
   const parts = lists.flat();
   const bySignature = new Map<string, HostClass>();
   const add = (selector: string, wholes: readonly Cidr[]): void => {

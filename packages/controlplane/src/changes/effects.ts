@@ -36,7 +36,8 @@ export function stateOfPolicy(policy: Policy): State {
 export function stepsOfPlan(present: State, planned: readonly Planned[]): Step[] {
   const changes = planned.flatMap(({ change, facts }) => {
     if (facts === undefined) return change.type === "suspension" ? change : [];
-    const fields = resourceOf(change.type)?.chosenFields ?? [];
+    const { chosenFields = [], keptFields = [] } = resourceOf(change.type) ?? {};
+    const fields = [...chosenFields, ...keptFields];
     const chosen = Object.entries(facts).filter(([field, value]) => fields.includes(field) && value !== undefined);
     return { ...change, value: change.value && { ...change.value, ...Object.fromEntries(chosen) } } as PolicyChange;
   });

@@ -14,8 +14,9 @@ import {
   type Rule,
   withNames,
 } from "@arctic/core/access";
-import { hostSelectedBy, selectorOfPeer, selectorsOf } from "@arctic/core/internal";
+import { hostSelectedBy, ignoresExceptions, selectorOfPeer, selectorsOf } from "@arctic/core/internal";
 import { Refusal } from "../base/refusal.ts";
+import { shortNames } from "../plan/effect-text.ts";
 import { type Edit, itemsAfter, untouched } from "../resources/draft.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
 import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
@@ -100,7 +101,8 @@ export function planRules(
   return withTargets(policy, policy.rules, changes).map(({ change, before }) => {
     const { name } = change;
     if (change.value === null) return { change, before, facts: {} };
-    const dropped = droppedRestriction("rule", before, change.value);
+    const except = change.value.except ?? before?.except?.slice();
+    const dropped = droppedRestriction("rule", before, { ...change.value, except });
     if (dropped !== undefined)
       throw new Refusal(
         "CONFLICT",
@@ -108,18 +110,31 @@ export function planRules(
       );
     const opens_gateways = opensGateways(access, { ...change.value, name }, before) || undefined;
     const value = {
-      ...valueOfRule({ ...change.value, opens_gateways }),
+      ...valueOfRule({ ...change.value, except, opens_gateways }),
       proxy: change.value.proxy === false ? false : undefined,
     };
+    if (value.except !== undefined && before?.except === undefined) requireExceptions(scene, name);
+    const serversIn = (one: Access) => except?.filter((selector) => one.select(selector).isServer);
     const signedBefore = before && signedPartOf(withNames(before, namesBefore));
-    const isWritten = needsWrite({ policy }, `rule:${name}`, signedBefore, withNames(value, namesAfter));
+    const isWritten =
+      needsWrite({ policy }, `rule:${name}`, signedBefore, withNames(value, namesAfter)) ||
+      String(serversIn(access)) !== String(serversIn(policy.access));
     const selectors = new Set(selectorsOf(value));
     const typed = Object.fromEntries([
       ...[...namesAfter].filter(([selector]) => selectors.has(selector)),
       ...gatewayIdsIn(scene, access, value.to),
     ]);
-    return { change, before, after: { ...value, name }, facts: isWritten ? { typed, opens_gateways } : undefined };
+    const facts = { typed, opens_gateways, except, excepted_servers: serversIn(access) };
+    return { change, before, after: { ...value, name }, facts: isWritten ? facts : undefined };
   });
+}
+
+/** Throws Refusal while a member would ignore the rule. Any agent may become a gateway, or accept edits of what the rule names. */
+function requireExceptions({ peer }: ChangeScene, rule: string): void {
+  const older = peer.otherAgents().filter(({ peerId }) => ignoresExceptions(peer.bodyOf(peerId)));
+  if (older.length === 0) return;
+  const names = shortNames(older.map(({ peerId }) => peer.nameOf(peerId)));
+  throw new Refusal("CONFLICT", `the rule ${rule} has exceptions, which 0.8 cannot enforce: first upgrade ${names}`);
 }
 
 /** Maps each gateway's name among the selectors to the selector with its id. */

@@ -101,5 +101,5 @@ function isSameShape(value: Readonly<Record<string, unknown>>, { body }: LiveRec
   const lists = ["from", "to", "groups", "peer_ids", "addresses", "gateways"].filter(
     (field) => isJsonObject(body.value) && field in body.value,
   );
-  return lists.every((field) => Array.isArray(value[field]));
+  return lists.every((field) => Array.isArray(value[field])) && Array.isArray(value.except ?? []);
 }

@@ -92,6 +92,8 @@ function serverCheck(draft: Draft, access: Access): Check<NamedServer> {
   const { present } = draft;
   const clusterDomain = clusterDomainAfter(draft);
   const rulesBySelector = usersByName(untouched(present.rules, draft.rules), "rule", selectorsOf);
+  // An exception stays with its server, even if something else takes over the name.
+  const rulesByException = usersByName(untouched(present.rules, draft.rules), "rule", ({ except = [] }) => except);
   const domains = untouched(present.domains, draft.domains);
   const domainsByServer = usersByName(domains, "domain", ({ to }) => to);
   // An expired device, and a network that is not in force, keep their names.
@@ -107,7 +109,7 @@ function serverCheck(draft: Draft, access: Access): Check<NamedServer> {
     if (after === undefined) {
       const name = before?.name ?? "";
       const users = [
-        ...(taken.has(name) ? [] : (rulesBySelector.get(name) ?? [])),
+        ...((taken.has(name) ? rulesByException : rulesBySelector).get(name) ?? []),
         ...(domainsByServer.get(name) ?? []),
       ];
       return users.length === 0 ? undefined : `the server ${name} is in use: first change or delete ${listText(users)}`;

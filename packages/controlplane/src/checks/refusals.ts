@@ -14,6 +14,7 @@ import {
   lansAmong,
   networksToEnforce,
 } from "../resources/draft.ts";
+import { escapeRefusals } from "../resources/exceptions.ts";
 import { networkRefusals } from "../resources/network.ts";
 import { ruleRefusals } from "../resources/rule.ts";
 import { delegationRefusals } from "./delegation-refusals.ts";
@@ -37,6 +38,7 @@ export function* refusalsIn(draft: Draft): Generator<EditRefusal> {
   yield* nameRefusals(draft, access);
   yield* ruleRefusals(draft, access);
   yield* renameRefusals(draft);
+  yield* escapeRefusals(draft);
 }
 
 /** A rename must not give a device or a network the access of a rule that has the new name already. */

@@ -61,13 +61,25 @@ export function isPlaceholder(address: string): boolean {
  */
 export function placeholdersFor(
   groups: readonly string[] | undefined,
-  rules: readonly Pick<Rule, "from" | "to">[],
+  rules: readonly Pick<Rule, "from" | "to" | "except">[],
 ): Network[] {
   if (groups === undefined || groups.length === 0) return [];
   const named = new Set(rules.flatMap(selectorsOf).filter(isOfPerson));
+  // The people that an exception takes out of a group need a placeholder in both.
+  const excepted = rules.flatMap(({ from, to, except = [] }) =>
+    groups
+      .filter((group) => from.includes(group) || to.includes(group))
+      .flatMap((group) => except.map((exception) => ({ group, exception }))),
+  );
+  const groupsOf = (name: string) => [
+    ...new Set(excepted.flatMap(({ group, exception }) => (exception === name && group !== name ? group : []))),
+  ];
   const all = [
     ...groups.map((group) => ({ name: `people in ${group}`, groups: [group] })),
-    ...[...named].map((name) => ({ name, groups: [] })),
+    ...[...named].map((name) => ({ name, groups: groupsOf(name) })),
+    ...groups.flatMap((inner) =>
+      groupsOf(inner).map((outer) => ({ name: `people in ${outer} and ${inner}`, groups: [outer, inner] })),
+    ),
   ];
   return all.map((one, at) => ({
     ...one,

@@ -14,7 +14,8 @@ import {
 } from "../plan/revoked-keys.ts";
 import type { Plan } from "../plan/steps.ts";
 import { accessIn } from "../resources/access.ts";
-import { selectsAny } from "../resources/rule.ts";
+import { idleText, isIdle } from "../resources/exceptions.ts";
+import { narrowedRule, selectsAny } from "../resources/rule.ts";
 import type { State } from "../resources/state.ts";
 import { entriesOf } from "./batch.ts";
 
@@ -85,7 +86,11 @@ export function withoutRevokedKeys(
     const rule = step.wanted as Settings & Rule;
     const wanted = withoutAbsentDevices(rule, access, isAbsent);
     if (wanted !== rule) notes.push(`the rule ${rule.name}: ${narrowedRuleText(rule, wanted)}`);
-    return { ...step, wanted };
+    // An agent accepts no new exception that lies in neither side.
+    const kept = (step.present?.settings as Partial<Rule> | undefined)?.except;
+    const idle = wanted?.except?.filter((one) => !kept?.includes(one) && isIdle(one, wanted, access)) ?? [];
+    if (idle.length > 0) notes.push(`the rule ${rule.name}: ${idleText(idle)}`);
+    return { ...step, wanted: wanted && narrowedRule(wanted, (one) => !idle.includes(one)) };
   });
   return { steps: narrowed, notes, warnings };
 }

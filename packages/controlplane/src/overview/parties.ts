@@ -1,6 +1,8 @@
 /** The rows and columns of the matrix: networks, groups of devices, and the devices that rules name directly. Pure. */
+
 import { type Access, contains, type Network as Member, overlaps, type Selection } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
+import { uncut } from "@arctic/core/internal";
 import { readNetwork } from "@arctic/core/readers";
 import { isPlaceholder } from "../devices/enrolled.ts";
 
@@ -36,8 +38,10 @@ export function partiesOf(networks: readonly Member[], access: Access): Record<"
     (name): Party => ({ kind: "group", name, members: ofDevices.filter((member) => member.groups.includes(name)) }),
   );
   const named = (selections: readonly Selection[]): Party[] => {
-    const names = selections.flatMap(({ selector, networks: members }) =>
-      members.flatMap(({ device, groups }) => (device === undefined || groups.includes(selector) ? [] : device)),
+    const names = selections.flatMap((one) =>
+      one.networks.flatMap(({ device, groups }) =>
+        device === undefined || groups.includes(uncut(one).selector) ? [] : device,
+      ),
     );
     return sorted(names).map((name) => ({ kind: "device", name, members: access.select(name).networks }));
   };

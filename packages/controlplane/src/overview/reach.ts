@@ -1,4 +1,5 @@
 /** Finds the rules and services that lead from one row of the access matrix to one column. Pure. */
+
 import type { Service } from "@arctic/client/schema";
 import {
   type Access,
@@ -16,6 +17,7 @@ import {
   type Site,
 } from "@arctic/core/access";
 import { type Cidr, formatAddress, parseCidr } from "@arctic/core/cidr";
+import { uncut } from "@arctic/core/internal";
 import type { Focus, Party } from "./parties.ts";
 
 /**
@@ -88,7 +90,7 @@ function sharesOn(side: "from" | "to", rules: readonly ResolvedRule[]): (party: 
     const shares = new Map<ResolvedRule, Share>();
     for (const { rule, siteByName, whole } of selected) {
       // This group's row shows what remains without a lease, and not what its members reach through their other groups.
-      if (party.name === SIGNING_IN_GROUP && !rule[side].some(({ selector }) => selector === party.name)) continue;
+      if (party.name === SIGNING_IN_GROUP && !rule[side].some((one) => uncut(one).selector === party.name)) continue;
       const partIn = (site: Site) => partOf(rule[side], site, party.focus);
       const named = party.members.flatMap(({ name }) => siteByName.get(name) ?? []);
       const sites = party.focus === undefined ? named : named.filter(partIn);
@@ -97,7 +99,7 @@ function sharesOn(side: "from" | "to", rules: readonly ResolvedRule[]): (party: 
       const isForMembers =
         party.kind === "group" &&
         party.focus === undefined &&
-        !rule[side].some(({ selector }) => selector === party.name);
+        !rule[side].some((one) => uncut(one).selector === party.name);
       const isWhole = !isForMembers && party.members.every(({ name }) => whole.has(name));
       const names = isWhole ? [] : (focusedNames(rule[side], party.focus) ?? serverNamesIn(rule[side], sites));
       shares.set(rule, { sites, isWhole, isForMembers, names, partIn });
@@ -116,17 +118,22 @@ function focusedNames(side: readonly Selection[], focus: Focus | undefined): str
 function serverNamesIn(side: readonly Selection[], sites: readonly Site[]): string[] {
   if (!side.some(({ isServer }) => isServer)) return [];
   const inside = side.filter(({ networks }) => networks.some((network) => sites.includes(network)));
-  return inside.every(({ isServer }) => isServer) ? inside.map(({ selector }) => selector) : [];
+  return inside.every(({ isServer }) => isServer) ? inside.map((one) => uncut(one).selector) : [];
 }
 
-/** The networks that a rule's side names as a whole, and not by a CIDR or a server inside them. */
+/** The networks that a rule's side names as a whole, without exceptions, and not by a CIDR or a server inside them. */
 function covered(side: readonly Selection[]): Set<string> {
   return new Set(
     side
       .filter(({ isServer }) => !isServer)
-      .flatMap(({ selector, networks }) =>
-        networks.filter(({ cidr, as = cidr }) => !selector.includes("/") || selector === as).map(({ name }) => name),
-      ),
+      .flatMap(({ selector, networks, cut }) =>
+        cut
+          ? cut.parts
+              .filter(({ network, cidr }) => cidr.prefix === network.addresses.prefix)
+              .map(({ network }) => network)
+          : networks.filter(({ cidr, as = cidr }) => !selector.includes("/") || selector === as),
+      )
+      .map(({ name }) => name),
   );
 }
 

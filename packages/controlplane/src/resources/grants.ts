@@ -3,6 +3,7 @@
 import type { Settings } from "@arctic/client/portable";
 import type { RouteInput } from "@arctic/client/schema";
 import type { Access, Network, Rule } from "@arctic/core/access";
+import { escapesException, uncut } from "@arctic/core/internal";
 import { deviceGrants } from "./device.ts";
 import { networkGrants } from "./network.ts";
 import { covers, hasNewItem } from "./resource.ts";
@@ -20,11 +21,14 @@ export function withGrantMark(text: string, isGranting: boolean): string {
  * @param access the networks and rules after the whole plan
  */
 export function grantsAccess(type: string, before: Settings | undefined, after: Settings, access: Access): boolean {
+  const isMember = before !== undefined && ["network", "device", "server"].includes(type);
+  if (isMember && escapesException(before as Settings & Network, after as Settings & Network, access.exceptions))
+    return true;
   switch (type) {
     case "device":
       return before === undefined || deviceGrants(before, after);
     case "delegation":
-      return before === undefined || delegationGrants(before, after);
+      return before === undefined || delegationGrants(before, after, access);
     case "range":
     case "suspension":
     case "revoked_key":
@@ -72,13 +76,14 @@ const selectorsByAccess = new WeakMap<Access, ReadonlySet<string>>();
 function selectorsInRules(access: Access): ReadonlySet<string> {
   const selectors =
     selectorsByAccess.get(access) ??
-    new Set(access.rules.flatMap(({ from, to }) => [...from, ...to]).map(({ selector }) => selector));
+    new Set(access.rules.flatMap(({ from, to }) => [...from, ...to]).map((selection) => uncut(selection).selector));
   selectorsByAccess.set(access, selectors);
   return selectors;
 }
 
-function delegationGrants(before: Settings, after: Settings): boolean {
+function delegationGrants(before: Settings, after: Settings, { delegatedGroups, exceptions }: Access): boolean {
   return (
+    (delegatedGroups.some((group) => exceptions.has(group)) && hasNewItem(after.groups, before.groups)) ||
     ["issuer", "client_id", "range"].some((field) => after[field] !== before[field]) ||
     ["devices_per_person", "lease_seconds"].some((field) => Number(after[field]) > Number(before[field])) ||
     Number(after.max_age_seconds || Infinity) > Number(before.max_age_seconds || Infinity) ||

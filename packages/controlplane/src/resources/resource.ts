@@ -44,6 +44,8 @@ export interface Resource {
   readonly fields: readonly string[];
   /** The fields that an agent chooses if a change leaves them out. An existing item keeps their values. */
   readonly chosenFields?: readonly string[];
+  /** The fields that an existing item keeps if a change leaves them out. A file that leaves them out removes them. */
+  readonly keptFields?: readonly string[];
   /** The value with which a change turns off a chosen field. */
   readonly offByField?: Settings;
   /** Present if the resource is a setting, of which a cluster has at most one. Its record is `setting:ID`. */

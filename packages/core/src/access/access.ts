@@ -2,17 +2,36 @@
  * Resolves networks and rules into the connections that they allow. Rules only allow, so their order does not matter.
  */
 
-import { type Cidr, formatAddress, type IpAddress, isInCidr, parseAddress, parseCidr } from "../encoding/cidr.ts";
+import {
+  type Cidr,
+  formatAddress,
+  formatCidr,
+  type IpAddress,
+  isInCidr,
+  parseAddress,
+  parseCidr,
+} from "../encoding/cidr.ts";
 import type { FactsOf } from "../faults/fault.ts";
 import { SELECTOR_FAULTS } from "../faults/policy.ts";
 import { type AnyDevice, networksOfDevice } from "./devices.ts";
 import type { NamedServer } from "./dns.ts";
+import { holesOf, remainderOf } from "./exceptions.ts";
 import { hostSelectedBy } from "./gateway-selectors.ts";
-import { contains, formatPorts, isMatch, joinPorts, type Match, parsePorts, type Traffic, without } from "./match.ts";
+import {
+  contains,
+  formatPorts,
+  isMatch,
+  joinPorts,
+  type Match,
+  overlaps,
+  parsePorts,
+  type Traffic,
+  without,
+} from "./match.ts";
 import type { GatewayHost } from "./names.ts";
 import { gatewayNamedBy } from "./names.ts";
 import type { Network } from "./networks.ts";
-import type { Rule } from "./rules.ts";
+import { type Rule, serverMarkedBy } from "./rules.ts";
 import { personNamedBy } from "./sign-in/records.ts";
 import { hostOf, SiteIndex } from "./site-index.ts";
 import type { ConflictFacts, GatewayAddress, Selection, Site } from "./sites.ts";
@@ -90,6 +109,10 @@ export class Access {
   #gatewayAddresses: readonly GatewayAddress[] | undefined;
   readonly #mayBeEmpty: ReadonlySet<string>;
   readonly #serverByName: ReadonlyMap<string, NamedServer>;
+  /** The servers whose name something else has. */
+  readonly #displacedServers: ReadonlySet<string>;
+  /** What the rules leave out. */
+  readonly exceptions: ReadonlySet<string>;
 
   /**
    * @param networks oldest first. If two networks overlap, the later network is not in force.
@@ -116,16 +139,25 @@ export class Access {
     this.networks = sites;
     this.servers = servers.filter(({ name }) => !this.#isTaken(name));
     this.#serverByName = new Map(this.servers.map((server) => [server.name, server]));
+    this.#displacedServers = new Set(servers.map(({ name }) => name).filter((name) => this.#isTaken(name)));
+    this.exceptions = new Set(rules.flatMap(({ except = [] }) => except));
     this.rules = rules.map((rule) => this.resolve(rule));
   }
 
-  /** Resolves the rule's names. Drops sources on the internet, because Arctic carries no connections from there. */
-  resolve({ name, from, to, ports, proxy, expires_at, opens_gateways }: Rule): ResolvedRule {
-    const opens = this.gatewaysNamedIn(to.filter((selector) => opens_gateways || this.select(selector).isGateway));
+  /**
+   * Resolves the rule's names, and subtracts its exceptions. Drops sources on the internet, because Arctic carries no
+   * connections from there. A rule allows nothing while it is unknown which addresses one of its exceptions stands for.
+   */
+  resolve(rule: Rule): ResolvedRule {
+    const { name, ports, proxy, expires_at, opens_gateways } = rule;
+    if (this.lostExceptionOf(rule) !== undefined) return { name, from: [], to: [], ports: [] };
+    const select = this.#selectorExcept(rule.except);
+    const to = rule.to.flatMap(select);
+    const opens = this.#gatewaysIn(to.filter(({ isGateway }) => opens_gateways || isGateway));
     return {
       name,
-      from: from.map((selector) => this.select(selector)).filter(({ networks }) => !networks[0]?.isInternet),
-      to: to.map((selector) => this.select(selector)),
+      from: rule.from.flatMap(select).filter(({ networks }) => !networks[0]?.isInternet),
+      to,
       ports: joinPorts([ports?.flatMap((text) => parsePorts(text) ?? [])]),
       ...(opens.length > 0 && { opens }),
       ...(proxy === false && { proxy }),
@@ -148,7 +180,11 @@ export class Access {
 
   /** Returns the gateways' addresses that the selectors name exactly: by address, as a server or as a gateway. */
   gatewaysNamedIn(selectors: readonly string[]): GatewayAddress[] {
-    const named = selectors.flatMap((selector) => hostsIn(this.select(selector)));
+    return this.#gatewaysIn(selectors.map((selector) => this.select(selector)));
+  }
+
+  #gatewaysIn(selections: readonly Selection[]): GatewayAddress[] {
+    const named = selections.flatMap(hostsIn);
     return named.length === 0
       ? []
       : this.gatewayAddresses.filter(({ cidr }) => named.some((one) => contains(one, cidr)));
@@ -230,7 +266,10 @@ export class Access {
   }
 
   /** Like {@link problemOfRule}, but returns facts. */
-  flawFacts({ from, to }: Rule): FlawFacts | undefined {
+  flawFacts(rule: Rule): FlawFacts | undefined {
+    const { from, to } = rule;
+    const lost = this.lostExceptionOf(rule);
+    if (lost !== undefined) return { cause: "exception_lost", selector: serverMarkedBy(lost) ?? lost };
     const gateway = from.find((selector) => this.select(selector).isGateway);
     if (gateway !== undefined) return { cause: "from_gateway", selector: gateway };
     const mayBeEmpty = (selector: string): boolean =>
@@ -248,6 +287,29 @@ export class Access {
     }
     const outside = from.find((selector) => this.select(selector).networks[0]?.isInternet);
     return outside === undefined ? undefined : { cause: "from_internet", selector: outside };
+  }
+
+  /**
+   * Returns an exception whose hosts may still be in the rule's sides, at addresses that the exception does not give: a
+   * server that has lost its name or its network, or the real addresses of a mapped network. Agents refuse such edits, but
+   * two concurrent edits can have this result.
+   */
+  lostExceptionOf({ except }: Rule): string | undefined {
+    return except?.find((selector) => {
+      const part = parseCidr(selector);
+      if (part !== undefined) return this.#isOnlyUnmapped(part);
+      const marked = serverMarkedBy(selector);
+      const server = this.#serverByName.get(marked ?? selector);
+      if (server !== undefined) return this.flawOfServer(server) !== undefined;
+      return marked !== undefined || this.#displacedServers.has(selector);
+    });
+  }
+
+  #isOnlyUnmapped(part: Cidr): boolean {
+    const isAtSite = ({ cidr, as, addresses }: Site) =>
+      as !== undefined && overlaps(parseCidr(cidr) ?? addresses, part);
+    const isSeen = ({ isInternet, addresses }: Site) => !isInternet && overlaps(addresses, part);
+    return this.networks.some(isAtSite) && !this.networks.some(isSeen);
   }
 
   /** Returns the first reason why a named server, or one of its addresses, has no effect. */
@@ -278,6 +340,24 @@ export class Access {
 
   #isTaken(name: string): boolean {
     return name === ALL || this.#index.has(name) || this.delegatedGroups.includes(name);
+  }
+
+  /** Returns a function that resolves a selector without these exceptions. Equal arguments give the same selection. */
+  #selectorExcept(except: readonly string[] = []): (selector: string) => Selection | Selection[] {
+    if (except.length === 0) return (selector) => this.select(selector);
+    const names = except.filter((one) => parseCidr(one) === undefined);
+    const holes = holesOf(
+      names.map((name) => this.select(serverMarkedBy(name) ?? name)),
+      except.flatMap((one) => parseCidr(one) ?? []),
+    );
+    return (selector) => {
+      const key = [selector, ...except.toSorted()].join("!");
+      const selection = this.#selections.get(key) ?? remainderOf(this.select(selector), holes, key);
+      this.#selections.set(key, selection);
+      // A selector of the internet also says which traffic a gateway keeps off its own uplink, so a CIDR stays CIDRs.
+      const isSplit = selection.cut && selection.networks[0]?.isInternet && parseCidr(selector)?.prefix;
+      return isSplit ? selection.addresses.map((part) => this.select(formatCidr(part))) : selection;
+    };
   }
 
   #selectServer({ name, addresses: texts }: NamedServer): Selection {

@@ -4,7 +4,7 @@ import { formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } f
 import { type FactsOf, type Fault, fault, faultText, knownFaultText } from "../faults/fault.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
-import { isFollower, isOutdated } from "./level.ts";
+import { ignoresExceptions, isFollower, isOutdated } from "./level.ts";
 import type { Network } from "./networks.ts";
 import type { Site } from "./sites.ts";
 
@@ -19,6 +19,8 @@ export interface Gateway {
   readonly isAwaited?: boolean;
   /** True if other peers see the gateway at an address that it does not have. */
   readonly isBehindNat?: boolean;
+  /** True if the gateway runs 0.8, which ignores a rule that has exceptions. */
+  readonly ignoresExceptions?: boolean;
   /** What the host's owner allows. Absent until the gateway has reported on its site. */
   readonly exit_policy?:
     | {
@@ -88,6 +90,7 @@ function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): 
   const gateway = {
     name,
     ...(announcedBy(body).some((cidr) => !own.has(withoutLength(cidr))) && { isBehindNat: true }),
+    ...(ignoresExceptions(body) && { ignoresExceptions: true }),
     exit_policy: report?.exit_policy,
     routes: report?.routes,
     links,

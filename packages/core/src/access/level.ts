@@ -4,7 +4,7 @@
  *
  * - 0: releases before 0.8. Such a host may ignore expiries and removals, so no other host exchanges traffic with it.
  * - 1: release 0.8.
- * - 2: the API finds the signed records of a request by their subjects.
+ * - 2: the API finds the signed records of a request by their subjects. A rule can have `except`.
  */
 import type { PeerBody } from "../kinds/peer.ts";
 
@@ -27,6 +27,11 @@ export function levelOf(body: PeerBody): number {
 /** True for an agent that is too old to carry traffic in this cluster. */
 export function isOutdated(body: PeerBody | undefined): boolean {
   return body !== undefined && !isFollower(body) && levelOf(body) === 0;
+}
+
+/** True for a 0.8 agent. It ignores a rule that has exceptions, as it ignores any value with an unknown field. */
+export function ignoresExceptions(body: PeerBody | undefined): boolean {
+  return body !== undefined && !isFollower(body) && levelOf(body) === 1;
 }
 
 /**

@@ -31,6 +31,7 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
   if (clients.length === 0) return [fault("rule_matches_nothing", { cause: "one_gateway" })];
   const faults = [
     ...[clients, servers].flatMap((side) => unusable(side, gateways)),
+    ...(given.except ? olderGateways([...clients, ...servers], gateways) : []),
     ...awaitedGateways(rule, access),
     ...closedGateways(given, rule, access, gateways),
     ...hiddenTargets(rule, clients, access),
@@ -61,6 +62,13 @@ function unusable(side: readonly Site[], gateways: Gateways): Fault[] {
     if (first === undefined || reasons.includes(undefined)) return [];
     return { code: "rule_network_unusable", facts: { ...first.facts, network: network.name } };
   });
+}
+
+function olderGateways(networks: readonly Site[], gateways: Gateways): Fault[] {
+  return [...new Set(networks.flatMap(({ peer_ids }) => peer_ids))]
+    .map(gateways)
+    .filter(({ ignoresExceptions }) => ignoresExceptions)
+    .map(({ name }) => fault("rule_matches_nothing", { cause: "exceptions_ignored", gateway: name }));
 }
 
 /** Reports targets whose addresses also exist at the clients' site. Traffic to those addresses stays at that site. */
@@ -117,7 +125,7 @@ function awaitedGateways({ to }: ResolvedRule, access: Access): Fault[] {
 /** Reports the gateways that the rule names, and that refuse its traffic. */
 function closedGateways(
   { to }: Rule,
-  { name: rule, opens }: ResolvedRule,
+  { name: rule, opens, to: servers }: ResolvedRule,
   access: Access,
   gateways: Gateways,
 ): Fault[] {
@@ -125,6 +133,7 @@ function closedGateways(
     const { name: gateway, exit_policy } = gateways(named.host.peer_id);
     const forms = [named.cidr, atItsSite(named.cidr, named.network)];
     const byOwner = exit_policy?.allowHost.flatMap(({ cidr }) => parseCidr(cidr) ?? []) ?? [];
+    if (!servers.some(({ addresses }) => addresses.some((part) => contains(part, named.cidr)))) return [];
     // Another site's internet gateway reaches a public address from outside.
     if (!named.network.peer_ids.includes(named.host.peer_id)) return [];
     if (byOwner.some((open) => forms.some((form) => contains(open, form)))) return [];

@@ -41,7 +41,7 @@ import { isSelectorOfPeer, presentSelector } from "./gateway-selectors.ts";
 import type { GatewayHost } from "./names.ts";
 import { gatewayNamedBy, groupsInRules, namesShape, presentNames } from "./names.ts";
 import { NETWORK_FIELDS, type Network, networkShape } from "./networks.ts";
-import { endOfRule, RULE_FIELDS, type Rule, ruleShape, withNames } from "./rules.ts";
+import { endOfRule, markedServer, RULE_FIELDS, type Rule, ruleShape, withNames } from "./rules.ts";
 import {
   blockShape,
   DELEGATION_FIELDS,
@@ -179,6 +179,8 @@ export class Policy {
       const name = names.get(network.name);
       return name === undefined ? network : { ...network, name, first_name: network.name };
     });
+    this.servers = this.#valuesOf("server:", serverShape, isDnsName).sort(byName);
+    const serverByMark = new Map(this.servers.map(({ name }) => [markedServer(name), name]));
     this.rules = this.#valuesOf("rule:", ruleShape)
       .map((rule) =>
         withNames(
@@ -186,9 +188,9 @@ export class Policy {
           names,
         ),
       )
+      .map((rule) => withNames(rule, serverByMark))
       .map((rule) => ({ ...rule, to: [...new Set(rule.to.map((one) => this.#presentSelector(one, rule)))] }))
       .sort(byName);
-    this.servers = this.#valuesOf("server:", serverShape, isDnsName).sort(byName);
     this.domains = this.#valuesOf("domain:", domainShape, isDnsName).sort(byName);
     const setting: unknown = this.#versions.inForce(CLUSTER_DOMAIN)?.record.body.value;
     this.clusterDomain = hasShape(clusterDomainShape, setting) ? setting.domain : DEFAULT_CLUSTER_DOMAIN;

@@ -12,6 +12,8 @@ export interface Rule {
   readonly name: string;
   readonly from: readonly string[];
   readonly to: readonly string[];
+  /** The networks, groups, devices, named servers and CIDRs that the rule leaves out of both sides. */
+  readonly except?: readonly string[] | undefined;
   /** If absent, every protocol is allowed. */
   readonly ports?: readonly string[] | undefined;
   /**
@@ -32,17 +34,17 @@ export function endOfRule({ expires_at = "" }: Pick<Rule, "expires_at">): number
   return msFromRfc3339(expires_at) ?? Number.POSITIVE_INFINITY;
 }
 
-const selectors = listOf(
-  matching((text) => isName(text) || parseCidr(text) !== undefined, "neither a name nor a canonical CIDR"),
-  MOST.selectors,
-  1,
-);
+const isSelector = (text: string): boolean => isName(text) || parseCidr(text) !== undefined;
+const isException = (text: string): boolean => isSelector(text) || serverMarkedBy(text) !== undefined;
+const selectors = listOf(matching(isSelector, "neither a name nor a canonical CIDR"), MOST.selectors, 1);
+const exceptions = listOf(matching(isException, "neither a name nor a canonical CIDR"), MOST.selectors, 1);
 const ports = matching((text) => parsePorts(text) !== undefined, "not a protocol with its ports");
 
 /** The fields that an operator sets on a rule. `proxy` has a record of its own. */
 export const RULE_FIELDS: FieldTable<Omit<Rule, "name">> = {
   from: restricting(selectors),
   to: restricting(selectors),
+  except: restricting(optional(exceptions), "removes"),
   ports: restricting(optional(listOf(ports, MOST.ports, 1))),
   proxy: SEPARATE,
   // A gateway that ignores the field stays closed.
@@ -54,7 +56,7 @@ export const RULE_FIELDS: FieldTable<Omit<Rule, "name">> = {
 export const ruleShape = valueShapeOf<Omit<Rule, "name">>(RULE_FIELDS);
 
 /** The fields of a rule that list selectors. Code that looks for a name in rules, or replaces one, uses the functions below. */
-const SELECTOR_FIELDS = ["from", "to"] as const;
+const SELECTOR_FIELDS = ["from", "to", "except"] as const;
 
 /** A rule, or a request or a flag set with some of its selectors. */
 export type Selectors = { readonly [Field in (typeof SELECTOR_FIELDS)[number]]?: readonly string[] | undefined };
@@ -73,4 +75,19 @@ export function mapSelectors<T extends Selectors>(rule: T, map: (selector: strin
 /** Returns the rule with its selectors renamed according to `names`. */
 export function withNames<T extends Selectors>(rule: T, names: ReadonlyMap<string, string>): T {
   return names.size === 0 ? rule : mapSelectors(rule, (selector) => names.get(selector) ?? selector);
+}
+
+/**
+ * Returns the form in which a record leaves out a named server. A group or a device that is gone has no addresses, but a
+ * server outlives its name. So a peer that lacks the name must know that it was a server's, and then allows nothing. A rule
+ * shows this form only while the name is missing.
+ */
+export function markedServer(name: string): string {
+  return `server:${name}`;
+}
+
+/** Returns the name in the result of {@link markedServer}, or `undefined` for any other selector. */
+export function serverMarkedBy(selector: string): string | undefined {
+  const name = /^server:(.+)$/.exec(selector)?.[1];
+  return name !== undefined && isName(name) ? name : undefined;
 }

@@ -52,6 +52,7 @@ export function conflictText(facts: ConflictFacts | undefined): string | undefin
 
 /** The networks and addresses that one selector of a rule stands for. */
 export interface Selection {
+  /** Identifies the selection. If `cut` is present, it is no selector that a rule could have: see {@link uncut}. */
   readonly selector: string;
   readonly networks: readonly Site[];
   /** These CIDRs do not overlap. */
@@ -60,6 +61,19 @@ export interface Selection {
   readonly isServer?: true;
   /** Present if the selector is a gateway. It then also counts as a named server. */
   readonly isGateway?: true;
+  /** Present if a rule's exceptions have taken `holes` out of `whole`. The other fields describe the remainder. */
+  readonly cut?: { readonly whole: Selection; readonly holes: readonly Cidr[]; readonly parts: readonly Part[] };
+}
+
+/** Selected addresses in one network. */
+export interface Part {
+  readonly network: Site;
+  readonly cidr: Cidr;
+}
+
+/** Returns the selection as its rule names it, without regard to the rule's exceptions. */
+export function uncut(selection: Selection): Selection {
+  return selection.cut?.whole ?? selection;
 }
 
 /** One of a gateway's own addresses, as other sites see it. */
@@ -69,8 +83,9 @@ export interface GatewayAddress {
   readonly cidr: Cidr;
 }
 
-/** Returns each network of a selection with the part of it that is selected. A named server may have several parts in one network. */
-export function partsOf({ selector, networks, addresses, isServer }: Selection): { network: Site; cidr: Cidr }[] {
+/** Returns each network of a selection with the part of it that is selected. A network may have several parts. */
+export function partsOf({ selector, networks, addresses, isServer, cut }: Selection): Part[] {
+  if (cut !== undefined) return [...cut.parts];
   const isPart = isServer || (selector.includes("/") && addresses.length === 1);
   return networks.flatMap((network) => {
     const parts = isPart ? addresses.filter((part) => contains(network.addresses, part)) : [network.addresses];
@@ -79,7 +94,8 @@ export function partsOf({ selector, networks, addresses, isServer }: Selection):
 }
 
 /** Returns the single addresses that a selector names. A LAN, a group and `all` name none. */
-export function hostsIn({ selector, networks, addresses, isServer }: Selection): readonly Cidr[] {
+export function hostsIn({ selector, networks, addresses, isServer, cut }: Selection): readonly Cidr[] {
+  if (cut !== undefined) return hostsIn(cut.whole).length > 0 ? addresses : [];
   const isHost = networks.length === 1 && networks.every((one) => one.name === selector && isOwnAddress(one));
   return isServer || isHost || /^[\d.]+\/32$|\/128$/.test(selector) ? addresses : [];
 }

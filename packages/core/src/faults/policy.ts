@@ -96,6 +96,10 @@ export const SELECTOR_FAULTS = {
     `has ${selector} as its source, but connections from the internet are never carried`,
     "name a LAN",
   ],
+  exception_lost: (selector) => [
+    `allows nothing, because the addresses of its exception ${selector} are in doubt`,
+    "give a server that arctic names list shows without a problem, or addresses as other sites see them",
+  ],
 } satisfies Record<string, (selector: string) => readonly [what: string, remedy: string]>;
 
 const faulty =
@@ -138,6 +142,9 @@ export const POLICY_FAULTS = {
     unknown_gateway: faulty("unknown_gateway"),
     from_gateway: faulty("from_gateway"),
     from_internet: faulty("from_internet"),
+    exception_lost: faulty("exception_lost"),
+    exceptions_ignored: ({ gateway }: Gateway) =>
+      `it allows nothing at ${gateway}, which runs 0.8 and ignores a rule that has exceptions: upgrade that host`,
     two_families: () =>
       "it has only IPv4 on one side and only IPv6 on the other: use networks of the same address family on both sides",
     one_gateway: () =>

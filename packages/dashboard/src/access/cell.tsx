@@ -50,6 +50,7 @@ export function CellDetails({ state, from, to, cell, onClose }: CellProps) {
             },
             { head: "From", cell: (rule) => rule.from.join(", ") },
             { head: "To", cell: (rule) => rule.to.join(", ") },
+            ...exceptColumn(rules),
             { head: "Ports", cell: (rule) => portsText([rule]) },
           ]}
         />
@@ -76,6 +77,12 @@ export function CellDetails({ state, from, to, cell, onClose }: CellProps) {
   );
 }
 
+/** The column of a list of rules that has their exceptions, if there are any. */
+export function exceptColumn(rules: readonly Rule[]): { head: string; cell(rule: Rule): string }[] {
+  if (rules.every(({ except }) => except === undefined)) return [];
+  return [{ head: "Except", cell: ({ except = [] }) => except.join(", ") }];
+}
+
 interface ReachedServer {
   readonly server: Server;
   readonly rules: readonly Rule[];
@@ -89,9 +96,9 @@ function serversReached(state: State, rules: readonly Rule[], network: string): 
   const targets = rules.map((rule) => ({
     rule,
     // A selector such as the internet overlaps every address, but does not select this network.
-    parts: rule.to
-      .map((selector) => access.select(selector))
-      .filter(({ networks }) => networks.some(({ name }) => name === network))
+    parts: access
+      .resolve(rule)
+      .to.filter(({ networks }) => networks.some(({ name }) => name === network))
       .flatMap(({ addresses }) => addresses),
   }));
   return state.servers.flatMap((server) => {

@@ -9,6 +9,7 @@ import { Card, type Column, Field, NAME_COLUMN, Refusal, StateBadge } from "../p
 import { hostNames, nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
 import type { State } from "../state/store.ts";
+import { exceptColumn } from "./cell.tsx";
 import { WhoReachesWhom } from "./matrix.tsx";
 
 /** Shows the access matrix, and the networks and rules that produce it. */
@@ -127,6 +128,7 @@ function Rules({ rules, buttons }: { readonly rules: readonly Rule[]; readonly b
         NAME_COLUMN,
         { head: "From", cell: ({ from }) => from.join(", ") },
         { head: "To", cell: ({ to }) => to.join(", ") },
+        ...exceptColumn(rules),
         {
           head: "Ports",
           cell: ({ ports, proxy }) => `${ports?.join(", ") ?? "all"}${proxy === false ? " (no proxy)" : ""}`,

@@ -121,10 +121,12 @@ export function RuleForm({ state, name, sides }: RuleFormProps) {
     const ports = form.text("Ports") === "" ? undefined : form.one("Ports", readPortList);
     const from = form.list("From", readSelector).map(withoutDomain);
     const to = form.list("To", readSelector).map(withoutDomain);
+    const except = form.list("Except", readSelector).map(withoutDomain);
     const value = {
       ...(old && fieldsOf(POLICY_FIELDS.rule, old)),
       from,
       to,
+      except: except.length > 0 ? except : undefined,
       ports,
       proxy: form.text("No proxy") === "" ? undefined : false,
       expires_at: expiryIn(form, "rule", old?.expires_at),
@@ -150,6 +152,9 @@ export function RuleForm({ state, name, sides }: RuleFormProps) {
       </Field>
       <Field label="To">
         <NameInput name="To" required isList names={names} defaultValue={old?.to.join(", ") ?? sides?.to} />
+      </Field>
+      <Field label="Except" hint="Networks, groups, devices, servers or CIDRs that both sides leave out">
+        <NameInput name="Except" isList names={names} defaultValue={old?.except?.join(", ")} />
       </Field>
       <Field label="Ports" hint="Leave empty to allow all protocols">
         <input name="Ports" placeholder="tcp/80,443, ssh, ping" defaultValue={old?.ports?.join(", ")} />

@@ -3,7 +3,7 @@
 import { clientNames, isSharedTicket, openSharedTickets } from "@arctic/controlplane/agent";
 import { type Crypto, type License, type Millis, msFromRfc3339 } from "@arctic/core";
 import { endOfDevice, Policy } from "@arctic/core/access";
-import { authorityAfter, POLICY_FIELDS, type TrustChange } from "@arctic/core/internal";
+import { authorityAfter, escapesException, POLICY_FIELDS, type TrustChange } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 
 /** Something that an operator removed or restricted, and that would be back as it was before. */
@@ -45,14 +45,15 @@ export function restoredAccess(crypto: Crypto, peer: LocalPeer, change: TrustCha
   const services = registry
     .live("service")
     .filter(({ id }) => before.approvalOf(id) === "ended" && after.approvalOf(id) !== "ended");
+  const { exceptions } = after.access;
   const namesByType: [RestoredAccess["type"], string[]][] = [
     ["credential", clients.map(({ clientId }) => names.get(clientId) ?? clientId)],
     ["ticket", tickets],
     ["peer", peers.map((id) => peer.bodyOf(id)?.name ?? id)],
-    ["network", widened("network", before.networks, after.networks)],
-    ["device", widened("device", before.devices, devices)],
+    ["network", widened("network", before.networks, after.networks, exceptions)],
+    ["device", widened("device", before.devices, devices, exceptions)],
     ["rule", widened("rule", before.rules, after.rules)],
-    ["server", widened("server", before.servers, after.servers)],
+    ["server", widened("server", before.servers, after.servers, exceptions)],
     ["domain", widened("domain", before.domains, after.domains)],
     ["service", services.map(({ id, body }) => String(body.name ?? id))],
     ["setting", before.requiresApproval && !after.requiresApproval ? ["services without approval"] : []],
@@ -86,13 +87,18 @@ interface Named {
 }
 
 /** Returns the names of the items that are new in `after`, last longer, or grant something that they did not. */
-function widened(type: keyof typeof POLICY_FIELDS, before: readonly Named[], after: readonly Named[]): string[] {
+function widened(
+  type: keyof typeof POLICY_FIELDS,
+  before: readonly Named[],
+  after: readonly Named[],
+  exceptions: ReadonlySet<string> = new Set(),
+): string[] {
   const idOf = ({ name, first_name = name }: Named): string => first_name;
   const endOf = ({ expires_at = "" }: Named): Millis => msFromRfc3339(expires_at) ?? Number.POSITIVE_INFINITY;
   const presentById = new Map(before.map((item) => [idOf(item), item]));
   const isWider = (item: Named): boolean => {
     const present = presentById.get(idOf(item));
-    if (present === undefined) return true;
+    if (present === undefined || escapesException(present, item, exceptions)) return true;
     return Object.entries(POLICY_FIELDS[type]).some(([name, field]) =>
       name === "expires_at"
         ? endOf(item) > endOf(present)
@@ -104,6 +110,7 @@ function widened(type: keyof typeof POLICY_FIELDS, before: readonly Named[], aft
 
 function grantsMore(field: Field, present: unknown, next: unknown): boolean {
   if (field.kind !== "restricting" || field.effect === "none") return false;
+  if (field.effect === "removes") return [present ?? []].flat().some((item) => ![next].flat().includes(item));
   if (next === undefined) return field.effect === "limits" && present !== undefined;
   if (present === undefined) return field.effect === "adds";
   const granted = [present].flat();

@@ -2,7 +2,7 @@ import { freeName, nameFlag, nameFrom, ruleFieldsFrom, ruleFlags } from "../../a
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { ruleText, warnOfOutdated, warnOfProblems } from "../../access/view.ts";
-import { EXIT, Failure } from "../../host/failure.ts";
+import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { withShortNames } from "../../names/input.ts";
 import { withPeopleSelected } from "../../sign-in/pick-person.ts";
 
@@ -13,6 +13,7 @@ export default class AccessAllow extends PolicyCommand {
     "except the internet. A rule reaches a gateway itself only if it names the gateway, or exactly one of its addresses.";
   static override examples = [
     "arctic access allow --name web --from branches --to hq --ports tcp/80,443,dns,ping",
+    "arctic access allow --name office --from north --to hq --except accounting",
     "arctic access allow --name login --from hq --to north.gateway --ports ssh",
     "arctic access allow --name mesh --from all --to all",
     "arctic access allow --name telnet --from branches --to hq --ports tcp/23 --no-proxy",
@@ -30,6 +31,9 @@ export default class AccessAllow extends PolicyCommand {
   async run(): Promise<void> {
     const { flags } = await this.parse(AccessAllow);
     const given = { from: [], to: [], ...ruleFieldsFrom(await withPeopleSelected(flags, () => this.connect(flags))) };
+    // An empty variable in a script must not create a wider rule.
+    if (given.except?.length === 0)
+      throw usageFailure("--except is empty.", "Name what to leave out, or omit the flag.");
     const { client } = await this.connect(flags);
     const input = await withShortNames(client, given);
     const rules = await client.allRules();

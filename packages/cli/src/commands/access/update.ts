@@ -24,7 +24,7 @@ export default class AccessUpdate extends PolicyCommand {
     if (Object.keys(fields).length === 0)
       throw usageFailure(
         "there is nothing to change.",
-        "Add --from, --to, --ports, --proxy, --no-proxy, --expires or --description.",
+        "Add --from, --to, --except, --ports, --proxy, --no-proxy, --expires or --description.",
       );
     const { client } = await this.connect(flags);
     const before = pickNamed("rule", await client.allRules(), args.rule);

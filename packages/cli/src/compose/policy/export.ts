@@ -77,11 +77,13 @@ export function exportedAccess(
     });
   const rules = (observed?.rules ?? []).flatMap((given) => {
     const { name } = given;
-    const { rule, lost } = portableRule({ name, ...fieldsOf(POLICY_FIELDS.rule, given) }, access, empty_groups);
+    const { rule, lost, idle } = portableRule({ name, ...fieldsOf(POLICY_FIELDS.rule, given) }, access, empty_groups);
     if (lost.length > 0)
       leaveOut(
         `${rule ? "a part of " : ""}the rule ${name}, because no network of the file matches ${lost.join(", ")}`,
       );
+    if (idle.length > 0)
+      leaveOut(`the exception of ${idle.join(", ")} from the rule ${name}, because it lies in neither side`);
     return rule ?? [];
   });
   const { etag: _, ...defaults } = observed?.deviceDefaults ?? {};

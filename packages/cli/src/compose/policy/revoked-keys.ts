@@ -63,9 +63,13 @@ export function allowedDevices(
 export function ruleNarrower(after: Access, absent: Access, delegatedGroups: readonly string[] = []) {
   const isOfPeople = (selector: string) => delegatedGroups.includes(selector) || isOfPerson(selector);
   return (given: ComposeRule): { readonly rule: ComposeRule | undefined; readonly reason?: string } => {
-    const rule = withoutAbsentDevices(given, after, (selector) => selectsAny(absent, selector) || isOfPeople(selector));
+    const isMissing = (selector: string) => isOfPeople(selector) && !selectsAny(after, selector);
+    // People who cannot be told apart may still sign in under another group, so the rule must not lose their exception.
+    const rule = given.except?.some(isMissing)
+      ? undefined
+      : withoutAbsentDevices(given, after, (selector) => selectsAny(absent, selector) || isOfPeople(selector));
     if (rule === given) return { rule };
-    const missing = selectorsOf(given).filter((one) => isOfPeople(one) && !selectsAny(after, one));
+    const missing = selectorsOf(given).filter(isMissing);
     if (missing.length === 0) return { rule, reason: narrowedRuleText(given, rule) };
     const remedy = "Run arctic sign-in setup, and apply the file again";
     return { rule, reason: `nobody can sign in as ${missing.join(", ")} in this cluster. ${remedy}` };

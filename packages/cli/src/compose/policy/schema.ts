@@ -19,7 +19,7 @@ import {
   valueOfDelegation,
 } from "@arctic/client/schema";
 import type { PolicyLists, ResourceType } from "@arctic/controlplane";
-import { pendingAddress, placeholdersFor, refusalsIn, selectorShortener } from "@arctic/controlplane";
+import { flawOfExceptions, pendingAddress, placeholdersFor, refusalsIn, selectorShortener } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import {
   Access,
@@ -123,6 +123,9 @@ export const ruleSchema = ruleInputSchema.extend({
   name,
   from: listOr(ruleInputSchema.shape.from),
   to: listOr(ruleInputSchema.shape.to),
+  except: listOr(ruleInputSchema.shape.except)
+    .transform((list) => (list?.length ? list : undefined))
+    .optional(),
   proxy: ruleInputSchema.shape.proxy.transform((proxy) => (proxy === false ? proxy : undefined)).optional(),
   expires_at: ruleInputSchema.shape.expires_at.transform((time) => (time === "never" ? undefined : time)).optional(),
 });
@@ -257,7 +260,9 @@ export function accessIssues(file: AccessSections, isGroup: (name: string) => bo
     }),
   );
   if (conflicts.length > 0) return conflicts;
-  const faults = rules.flatMap((rule, at) => issue(["access", at], access.flawOfRule(rule)?.[0]));
+  const faults = rules.flatMap((rule, at) =>
+    issue(["access", at], (access.flawOfRule(rule) ?? flawOfExceptions(rule, access))?.[0]),
+  );
   const isDevice = (name: string) => isEnrolledName(name) || file.devices?.some((one) => one.name === name) !== false;
   const strangers = (file.suspended ?? []).flatMap((name, at) =>
     issue(["suspended", at], isDevice(name) ? undefined : `is "${name}", which is not among devices`),

@@ -59,6 +59,7 @@ const populated = (gateway: PeerId) => ({
   rule: {
     from: ["staff"],
     to: ["shop"],
+    except: ["10.7.0.128/25"],
     ports: ["tcp/443"],
     proxy: false,
     opens_gateways: true,

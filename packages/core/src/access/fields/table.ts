@@ -20,9 +20,10 @@ export type Field<T = unknown> =
  *
  * - `limits`: the value is what is allowed. Without the field, everything is allowed. This is the default.
  * - `adds`: the value is what is allowed. Without the field, nothing more is allowed.
+ * - `removes`: the value is what is not allowed. Without the field, nothing is removed.
  * - `none`: the value only says how the traffic is carried.
  */
-type Effect = "limits" | "adds" | "none";
+type Effect = "limits" | "adds" | "removes" | "none";
 
 type FieldShape<T> = Shape<T> | { readonly optional: Shape<T> };
 
