@@ -7,8 +7,7 @@ import { backoffMs } from "@arctic/core/internal/base";
 import { ApiError, ConnectionError } from "./http/error.ts";
 import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
 import type { CallHeaders, HttpSession, Parts } from "./http/session.ts";
-import { nameMethods, statementsFor } from "./names.ts";
-import { allPages } from "./pages.ts";
+import { allItems, nameMethods, statementsFor } from "./names.ts";
 import { issuedFileOf } from "./portable/issued-file.ts";
 import type { Grant } from "./schema/access.ts";
 import { type PolicyChange, policyChangesSchema } from "./schema/change-set.ts";
@@ -164,11 +163,7 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
 
     listNetworks: (query: QueryOf<"listNetworks"> = {}) => call("listNetworks", { query }),
     /** All pages of `listNetworks`. */
-    allNetworks: (): Promise<Network[]> =>
-      allPages(
-        (query) => call("listNetworks", { query }),
-        (page) => page.networks,
-      ),
+    allNetworks: (): Promise<Network[]> => allItems(call, "listNetworks", "networks"),
     /** Creates or replaces the network with this name. `body.name` renames the network, and its rules follow. */
     putNetwork: (name: string, network: NetworkInput) => {
       const body = withoutReadOnlyFields(OPERATIONS.putNetwork, network);
@@ -181,17 +176,9 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
 
     listDevices: (query: QueryOf<"listDevices"> = {}) => call("listDevices", { query }),
     /** All pages of `listDevices`: the devices that operators have signed. */
-    allDevices: (): Promise<Device[]> =>
-      allPages(
-        (query) => call("listDevices", { query }),
-        (page) => page.devices,
-      ),
+    allDevices: (): Promise<Device[]> => allItems(call, "listDevices", "devices"),
     /** Like `allDevices`, but includes the devices that people have enrolled. */
-    allDevicesWithEnrolled: (): Promise<Device[]> =>
-      allPages(
-        (query) => call("listDevices", { query: { ...query, enrolled: "true" } }),
-        (page) => page.devices,
-      ),
+    allDevicesWithEnrolled: (): Promise<Device[]> => allItems(call, "listDevices", "devices", { enrolled: "true" }),
     getDevice: (name: string) => call("getDevice", { params: { name } }),
     /**
      * Adds or replaces the device with this name. A revoked key is reinstated if `reinstate` is true, and refused with
@@ -211,11 +198,7 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
     },
     listRevokedKeys: (query: QueryOf<"listRevokedKeys"> = {}) => call("listRevokedKeys", { query }),
     /** All pages of `listRevokedKeys`. */
-    allRevokedKeys: (): Promise<RevokedKey[]> =>
-      allPages(
-        (query) => call("listRevokedKeys", { query }),
-        (page) => page.revoked_keys,
-      ),
+    allRevokedKeys: (): Promise<RevokedKey[]> => allItems(call, "listRevokedKeys", "revoked_keys"),
     /** Deletes a device and revokes its key. For an enrolled device, the revocation is the only record. */
     deleteDevice: (name: string) =>
       signed("deleteDevice", { params: { name } }, ({ public_key, ...facts }) =>
@@ -273,11 +256,7 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
 
     listRules: (query: QueryOf<"listRules"> = {}) => call("listRules", { query }),
     /** All pages of `listRules`. */
-    allRules: (): Promise<Rule[]> =>
-      allPages(
-        (query) => call("listRules", { query }),
-        (page) => page.rules,
-      ),
+    allRules: (): Promise<Rule[]> => allItems(call, "listRules", "rules"),
     /** Creates or replaces the access rule with this name. */
     putRule: (name: string, rule: RuleInput) => {
       const body = withoutReadOnlyFields(OPERATIONS.putRule, rule, nameOf(name));
@@ -291,26 +270,15 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
     getAccessMatrix: (query: QueryOf<"getAccessMatrix"> = {}) => call("getAccessMatrix", { query }),
     listDeviceStates: (query: QueryOf<"listDeviceStates"> = {}) => call("listDeviceStates", { query }),
     /** Returns whether each device is connected. The answering peer asks the gateways. */
-    allDeviceStates: (): Promise<DeviceState[]> =>
-      allPages(
-        (query) => call("listDeviceStates", { query }),
-        (page) => page.states,
-      ),
+    allDeviceStates: (): Promise<DeviceState[]> => allItems(call, "listDeviceStates", "states"),
 
     /** Like `allDeviceStates`, but includes the devices that people have enrolled. */
     allDeviceStatesWithEnrolled: (): Promise<DeviceState[]> =>
-      allPages(
-        (query) => call("listDeviceStates", { query: { ...query, enrolled: "true" } }),
-        (page) => page.states,
-      ),
+      allItems(call, "listDeviceStates", "states", { enrolled: "true" }),
 
     listConflicts: (query: QueryOf<"listConflicts"> = {}) => call("listConflicts", { query }),
     /** All pages of `listConflicts`. */
-    allConflicts: (): Promise<Conflict[]> =>
-      allPages(
-        (query) => call("listConflicts", { query }),
-        (page) => page.conflicts,
-      ),
+    allConflicts: (): Promise<Conflict[]> => allItems(call, "listConflicts", "conflicts"),
     /**
      * Resolves a conflict by signing its kept version again. Fails if the subject changed after the conflict was read.
      */

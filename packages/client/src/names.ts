@@ -24,6 +24,17 @@ export function statementsFor(change: object): (facts: SigningFacts) => Statemen
   return (facts) => statementsOf(policyChangeSchema.parse(change), facts);
 }
 
+/** Returns the items in this field of all pages of a list. */
+export function allItems<N extends OperationName, Field extends keyof ReplyOf<N>>(
+  call: Call,
+  name: N,
+  field: Field,
+  query: object = {},
+): Promise<ReplyOf<N>[Field]> {
+  const read = (page: object) => call(name, { query: { ...query, ...page } }) as Promise<never>;
+  return allPages(read, (page) => page[field]) as Promise<ReplyOf<N>[Field]>;
+}
+
 export function nameMethods(call: Call, signed: Signed) {
   const put = <N extends "putServer" | "putDomain">(operation: N, type: string, name: string, input: object) => {
     const body = withoutReadOnlyFields(OPERATIONS[operation], input, dnsName.safeParse(name).data);
@@ -33,19 +44,11 @@ export function nameMethods(call: Call, signed: Signed) {
   return {
     listNames: (query: QueryOf<"listNames"> = {}) => call("listNames", { query }),
     /** All pages of `listNames`. */
-    allNames: (): Promise<DnsName[]> =>
-      allPages(
-        (query) => call("listNames", { query: { ...PAGE, ...query } }),
-        (page) => page.names,
-      ),
+    allNames: (): Promise<DnsName[]> => allItems(call, "listNames", "names", PAGE),
 
     listServers: (query: QueryOf<"listServers"> = {}) => call("listServers", { query }),
     /** All pages of `listServers`. */
-    allServers: (): Promise<Server[]> =>
-      allPages(
-        (query) => call("listServers", { query: { ...PAGE, ...query } }),
-        (page) => page.servers,
-      ),
+    allServers: (): Promise<Server[]> => allItems(call, "listServers", "servers", PAGE),
     getServer: (name: string) => call("getServer", { params: { name } }),
     /** Creates or replaces a named server. `name` is without the cluster domain. Rules follow the new addresses. */
     putServer: (name: string, server: ServerInput) => put("putServer", "server", name, server),
@@ -54,11 +57,7 @@ export function nameMethods(call: Call, signed: Signed) {
 
     listDomains: (query: QueryOf<"listDomains"> = {}) => call("listDomains", { query }),
     /** All pages of `listDomains`. */
-    allDomains: (): Promise<Domain[]> =>
-      allPages(
-        (query) => call("listDomains", { query: { ...PAGE, ...query } }),
-        (page) => page.domains,
-      ),
+    allDomains: (): Promise<Domain[]> => allItems(call, "listDomains", "domains", PAGE),
     getDomain: (name: string) => call("getDomain", { params: { name } }),
     /** Makes every gateway forward a domain. This allows DNS from the gateways to the domain's servers. */
     putDomain: (name: string, domain: DomainInput) => put("putDomain", "domain", name, domain),

@@ -1,8 +1,7 @@
 /** The client's methods for the delegation, its gateways and the people who sign in. */
 
 import { withoutReadOnlyFields } from "./http/read-only-fields.ts";
-import { type Call, type Signed, statementsFor } from "./names.ts";
-import { allPages } from "./pages.ts";
+import { allItems, type Call, type Signed, statementsFor } from "./names.ts";
 import { type BodyOf, OPERATIONS, type QueryOf } from "./schema/operations.ts";
 import type { DelegationInput, Person } from "./schema/sign-in.ts";
 
@@ -31,11 +30,7 @@ export function signInMethods(call: Call, signed: Signed) {
 
     listPeople: (query: QueryOf<"listPeople"> = {}) => call("listPeople", { query }),
     /** All pages of `listPeople`. */
-    allPeople: (): Promise<Person[]> =>
-      allPages(
-        (query) => call("listPeople", { query }),
-        (page) => page.people,
-      ),
+    allPeople: (): Promise<Person[]> => allItems(call, "listPeople", "people"),
     /** Locks a person's devices out until `unblockPerson`. */
     blockPerson: (id: string, body: BodyOf<"blockPerson"> = {}) =>
       signed(

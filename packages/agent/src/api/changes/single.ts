@@ -4,7 +4,7 @@ import { statementsOf } from "@arctic/client/internal";
 import type { PolicyChange } from "@arctic/client/schema";
 import type { Planned, Requested } from "@arctic/controlplane/agent";
 import { enactAll } from "../access/enact.ts";
-import type { Call } from "../resources/context.ts";
+import { type Call, reply } from "../resources/context.ts";
 import { planChanges } from "./plan.ts";
 
 type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller" | "conditions" | "attachedDecisions">;
@@ -22,4 +22,12 @@ export function enactChange(call: Request, change: PolicyChange): void {
   const statements = statementsOf(change, facts).map((one) => ({ ...one, reinstates: planned.reinstates === true }));
   const endings = enactAll(call, statements, facts);
   if (invited !== undefined) tickets.addEndings(invited.peer_id, endings);
+}
+
+/** Returns the handler of the route that deletes an item by its name. */
+export function deletionOf(type: "network" | "rule" | "server" | "domain" | "failover") {
+  return (call: Request & { readonly params: { readonly name: string } }) => {
+    enactChange(call, { type, name: call.params.name, value: null });
+    return reply(undefined);
+  };
 }

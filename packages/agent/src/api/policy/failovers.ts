@@ -1,6 +1,6 @@
 import { existing, failoverFrom } from "@arctic/controlplane/agent";
 import { announcementsFor } from "../changes/plan.ts";
-import { enactChange } from "../changes/single.ts";
+import { deletionOf, enactChange } from "../changes/single.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 
 export const failoverHandlers: Pick<Handlers, "listFailovers" | "putFailover" | "deleteFailover"> = {
@@ -12,8 +12,5 @@ export const failoverHandlers: Pick<Handlers, "listFailovers" | "putFailover" | 
     enactChange(call, change);
     return reply(failoverFrom(call.peer(), existing("failover", name, call.peer().policy.failovers)));
   },
-  deleteFailover: (call) => {
-    enactChange(call, { type: "failover", name: call.params.name, value: null });
-    return reply(undefined);
-  },
+  deleteFailover: deletionOf("failover"),
 };

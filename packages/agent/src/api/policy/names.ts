@@ -12,7 +12,7 @@ import {
   serverFrom,
 } from "@arctic/controlplane/agent";
 import type { Gateways } from "@arctic/core/access";
-import { enactChange } from "../changes/single.ts";
+import { deletionOf, enactChange } from "../changes/single.ts";
 import { pageOf } from "../http/page.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 
@@ -42,10 +42,7 @@ export const nameHandlers: Pick<Handlers, NameOperation> = {
     enactChange(call, { type: "server", name: call.params.name, value: call.body });
     return reply(serverNamed(call.peer(), call.params.name));
   },
-  deleteServer: (call) => {
-    enactChange(call, { type: "server", name: call.params.name, value: null });
-    return reply(undefined);
-  },
+  deleteServer: deletionOf("server"),
 
   listDomains: ({ peer, query }) => {
     const { policy } = peer();
@@ -58,10 +55,7 @@ export const nameHandlers: Pick<Handlers, NameOperation> = {
     enactChange(call, { type: "domain", name: call.params.name, value: call.body });
     return reply(domainNamed(call.peer(), call.params.name));
   },
-  deleteDomain: (call) => {
-    enactChange(call, { type: "domain", name: call.params.name, value: null });
-    return reply(undefined);
-  },
+  deleteDomain: deletionOf("domain"),
 
   getClusterDomain: ({ peer }) => reply(clusterDomainOf(peer())),
   putClusterDomain: (call) => {

@@ -15,7 +15,7 @@ import { type Fault, fault, faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { presenceOf } from "../../peer/presence.ts";
 import { stateReportOfPeer } from "../../peer/state-report.ts";
-import { enactChange } from "../changes/single.ts";
+import { deletionOf, enactChange } from "../changes/single.ts";
 import { pageOf } from "../http/page.ts";
 import { type ApiContext, type Handlers, reply } from "../resources/context.ts";
 import { BEST_FIRST, peersWithoutAgent, planFaultOf } from "../resources/peer-state.ts";
@@ -37,10 +37,7 @@ export const networkHandlers: Pick<
     enactChange(call, { type: "network", name: call.params.name, value: call.body });
     return reply(networkFrom(sceneOf(peer, call.context), existing("network", name, peer.policy.networks)));
   },
-  deleteNetwork: (call) => {
-    enactChange(call, { type: "network", name: call.params.name, value: null });
-    return reply(undefined);
-  },
+  deleteNetwork: deletionOf("network"),
   listRules: ({ peer, query, context }) => {
     const { items, ...next } = pageOf(peer().policy.rules, ({ name }) => name, query);
     const scene = sceneOf(peer(), context);
@@ -51,10 +48,7 @@ export const networkHandlers: Pick<
     enactChange(call, { type: "rule", name, value: call.body });
     return reply(ruleFrom(sceneOf(call.peer(), call.context), existing("rule", name, call.peer().policy.rules)));
   },
-  deleteRule: (call) => {
-    enactChange(call, { type: "rule", name: call.params.name, value: null });
-    return reply(undefined);
-  },
+  deleteRule: deletionOf("rule"),
 };
 
 /** The context that all items of a list share. */
