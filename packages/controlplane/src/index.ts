@@ -1,7 +1,6 @@
 /** The pure code that the agent, the CLI and the dashboard share. It is private, and may change in any version. */
 
 export { inheritedRules, reservedAddresses } from "./checks/address-reuse.ts";
-export { type Draft, deviceRangeOf, type Edit, itemsAfter, untouched, written } from "./checks/draft.ts";
 export { forbiddenRangeText, refusalsIn } from "./checks/refusals.ts";
 export {
   deviceFile,
@@ -31,12 +30,11 @@ export { isPublicAddress, onlyBareAddress, publicStandIn } from "./overview/publ
 export { hostIn } from "./overview/reach.ts";
 export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";
 export { differenceOf, effects, NO_EFFECTS, type Surroundings } from "./plan/effects.ts";
-export { apply, diff, diffToStored, isChanging, type Step, selectorsOf, subjectAfter } from "./plan/planner.ts";
+export { apply, diff, diffToStored, isChanging, type Step, selectorsIn, subjectAfter } from "./plan/planner.ts";
 export { deviceRenaming, rulesNamingDevice, withGroupRenamed } from "./plan/renames.ts";
 export {
   narrowedRuleText,
   revocationText,
-  selectsAny,
   skippedDeviceText,
   withoutAbsentDevices,
 } from "./plan/revoked-keys.ts";
@@ -99,7 +97,11 @@ export {
   withPeersMapped,
 } from "./resources/configuration.ts";
 export { delegationFrom, settingsOfDelegation } from "./resources/delegation.ts";
+export { type Draft, deviceRangeOf, type Edit, itemsAfter, untouched, written } from "./resources/draft.ts";
+export { flawOfExceptions, idleText } from "./resources/exceptions.ts";
 export { grantsAccess, peerGrants, serviceGrants, withGrantMark } from "./resources/grants.ts";
+export type { PolicyLists } from "./resources/resource.ts";
+export { portableRule, selectsAny } from "./resources/rule.ts";
 export {
   blocksOf,
   groupsIn,
@@ -115,7 +117,6 @@ export {
 export {
   clusterDomainIn,
   type ItemByType,
-  type PolicyLists,
   RESOURCE_TYPES,
   RESOURCES,
   type ResourceType,

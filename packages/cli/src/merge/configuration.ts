@@ -8,9 +8,11 @@ import {
   changesOf,
   diffToStored,
   groupsIn,
+  idleText,
   isChanging,
   itemsOf,
   peersIn,
+  portableRule,
   resourceOf,
   type State,
   stateOf,
@@ -168,17 +170,14 @@ function pinnedSettings(device: Device, older: Side, younger: Side, endpoint: st
 
 /** Drops the selectors that select nothing, because the agent refuses them. Returns nothing if a side becomes empty. */
 function carriedRule(rule: Rule, access: Access, { emptyGroups }: State, notes: string[]): Rule[] {
-  const isLive = (selector: string) =>
-    emptyGroups?.includes(selector) ||
-    access.select(selector).isGateway ||
-    access.select(selector).addresses.length > 0;
-  const live = { ...rule, from: rule.from.filter(isLive), to: rule.to.filter(isLive) };
-  const dead = [...rule.from, ...rule.to].filter((selector) => !isLive(selector)).join(", ");
-  if (live.from.length === 0 || live.to.length === 0) {
+  const { rule: live, lost, idle } = portableRule(rule, access, emptyGroups);
+  const dead = lost.join(", ");
+  if (live === undefined) {
     notes.push(`The rule ${rule.name} is not carried over: it allows nothing, because ${dead} selects nothing.`);
     return [];
   }
   if (dead !== "") notes.push(`The rule ${rule.name} loses ${dead}, which selects nothing.`);
+  if (idle.length > 0) notes.push(`The rule ${rule.name}: ${idleText(idle)}.`);
   const narrowed = withoutAll(live, access);
   if (narrowed !== live) notes.push(allNote(rule.name));
   return [narrowed];

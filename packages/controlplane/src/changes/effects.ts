@@ -6,7 +6,6 @@ import type { AnyDevice, Policy } from "@arctic/core/access";
 import { networksOfDevice } from "@arctic/core/access";
 import { delegatedGroups, ENROLMENTS, enrolmentsFrom } from "@arctic/core/internal";
 import { memoized } from "@arctic/core/internal/base";
-import { deviceRangeOf } from "../checks/draft.ts";
 import { fileSourceOf } from "../device-files/file-source.ts";
 import { freshFilesOf } from "../device-files/fresh-file.ts";
 import { outdatedReasons } from "../device-files/outdated.ts";
@@ -20,6 +19,7 @@ import { serviceTermsOf } from "../records/service-openings.ts";
 import type { RecordView } from "../records/view.ts";
 import { accessIn, connectable } from "../resources/access.ts";
 import { delegationFrom } from "../resources/delegation.ts";
+import { deviceRangeOf } from "../resources/draft.ts";
 import { itemsOf, type State, stateOf } from "../resources/state.ts";
 import { clusterDomainIn, resourceOf } from "../resources/table.ts";
 import { emptyDraft } from "./empty-draft.ts";
@@ -38,7 +38,8 @@ export function stateOfPolicy(policy: Policy): State {
 export function stepsOfPlan(present: State, planned: readonly Planned[]): Step[] {
   const changes = planned.flatMap(({ change, facts }) => {
     if (facts === undefined) return change.type === "suspension" ? change : [];
-    const fields = resourceOf(change.type)?.chosenFields ?? [];
+    const { chosenFields = [], keptFields = [] } = resourceOf(change.type) ?? {};
+    const fields = [...chosenFields, ...keptFields];
     const chosen = Object.entries(facts).filter(([field, value]) => fields.includes(field) && value !== undefined);
     return { ...change, value: change.value && { ...change.value, ...Object.fromEntries(chosen) } } as PolicyChange;
   });

@@ -5,9 +5,9 @@ import { DEVICE_DEFAULTS, deviceVersionsIn, LEVEL, levelOf, type Policy } from "
 import { Refusal } from "../base/refusal.ts";
 import { inheritedRules } from "../checks/address-reuse.ts";
 import { capacityRefusal } from "../checks/capacity.ts";
-import { type Draft, type Edit, untouched } from "../checks/draft.ts";
 import { refusalsIn } from "../checks/refusals.ts";
 import { gatewaysIn } from "../host-plan/plan-from-registry.ts";
+import { type Draft, type Edit, untouched } from "../resources/draft.ts";
 import { checkConditions } from "./conditions.ts";
 import { planDevices, planRevokedKeys } from "./devices.ts";
 import { emptyDraft } from "./empty-draft.ts";

@@ -2,7 +2,7 @@
 
 import type { PeerId } from "@arctic/core";
 import { Access, type Site } from "@arctic/core/access";
-import { type Draft, itemsAfter, networksToEnforce, written } from "./draft.ts";
+import { type Draft, itemsAfter, networksToEnforce, written } from "../resources/draft.ts";
 
 /** The most paths of one gateway. A path leads from one gateway into one network of another, or to all its devices. */
 export const MOST_PATHS = 20_000;

@@ -39,7 +39,9 @@ import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
 import { descriptiveFieldsIn } from "./fields/table.ts";
 import { isSelectorOfPeer, presentSelector } from "./gateway-selectors.ts";
 import type { GatewayHost } from "./names.ts";
-import { gatewayNamedBy, groupsInRules, namesShape, presentNames, withNames } from "./names.ts";
+import { gatewayNamedBy, groupsInRules, namesShape, presentNames } from "./names.ts";
+import { NETWORK_FIELDS, type Network, networkShape } from "./networks.ts";
+import { endOfRule, markedServer, RULE_FIELDS, type Rule, ruleShape, withNames } from "./rules.ts";
 import {
   blockShape,
   DELEGATION_FIELDS,
@@ -52,19 +54,7 @@ import { type Enrolments, enrolmentsFrom, type Person, type Restrictions } from 
 import { isInterrupted } from "./sign-in/interruptions.ts";
 import { type DelegationStamp, ENROLMENTS, isPersonId } from "./sign-in/records.ts";
 import { isShadow } from "./stored/shadow-records.ts";
-import {
-  type Approval,
-  approvalShape,
-  endOfRule,
-  failoverShape,
-  isName,
-  NETWORK_FIELDS,
-  type Network,
-  networkShape,
-  RULE_FIELDS,
-  type Rule,
-  ruleShape,
-} from "./values.ts";
+import { type Approval, approvalShape, failoverShape, isName } from "./values.ts";
 import type { Basis, Edit } from "./versions/basis.ts";
 import { byPrecedence, editsFrom } from "./versions/edits.ts";
 import { noProxyValue, policyBody } from "./versions/sign-policy.ts";
@@ -189,6 +179,8 @@ export class Policy {
       const name = names.get(network.name);
       return name === undefined ? network : { ...network, name, first_name: network.name };
     });
+    this.servers = this.#valuesOf("server:", serverShape, isDnsName).sort(byName);
+    const serverByMark = new Map(this.servers.map(({ name }) => [markedServer(name), name]));
     this.rules = this.#valuesOf("rule:", ruleShape)
       .map((rule) =>
         withNames(
@@ -196,9 +188,9 @@ export class Policy {
           names,
         ),
       )
+      .map((rule) => withNames(rule, serverByMark))
       .map((rule) => ({ ...rule, to: [...new Set(rule.to.map((one) => this.#presentSelector(one, rule)))] }))
       .sort(byName);
-    this.servers = this.#valuesOf("server:", serverShape, isDnsName).sort(byName);
     this.domains = this.#valuesOf("domain:", domainShape, isDnsName).sort(byName);
     const setting: unknown = this.#versions.inForce(CLUSTER_DOMAIN)?.record.body.value;
     this.clusterDomain = hasShape(clusterDomainShape, setting) ? setting.domain : DEFAULT_CLUSTER_DOMAIN;

@@ -1,23 +1,21 @@
-import type { Network, Rule } from "@arctic/client/schema";
+import type { Network } from "@arctic/client/schema";
 import { addressBesideRouter, withDetail } from "@arctic/controlplane";
-import { etagFor, existing, gatewaysIn, isDown, serviceIdsInto } from "@arctic/controlplane/agent";
-import type { PeerId, ServiceId } from "@arctic/core";
 import {
-  type Authored,
-  faultsOf,
-  faultsOfRule,
-  type Gateways,
-  type Network as NetworkValue,
-  obstaclesTo,
-  type Rule as RuleValue,
-  whyNotCarried,
-} from "@arctic/core/access";
+  etagFor,
+  existing,
+  gatewaysIn,
+  isDown,
+  type RuleScene,
+  ruleFrom,
+  serviceIdsInto,
+} from "@arctic/controlplane/agent";
+import type { PeerId, ServiceId } from "@arctic/core";
+import { type Authored, faultsOf, type Network as NetworkValue, whyNotCarried } from "@arctic/core/access";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
-import { endOfRule } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { presenceOf } from "../../peer/presence.ts";
 import { stateReportOfPeer } from "../../peer/state-report.ts";
-import { enactChange } from "../changes/single.ts";
+import { deletionOf, enactChange } from "../changes/single.ts";
 import { pageOf } from "../http/page.ts";
 import { type ApiContext, type Handlers, reply } from "../resources/context.ts";
 import { BEST_FIRST, peersWithoutAgent, planFaultOf } from "../resources/peer-state.ts";
@@ -39,10 +37,7 @@ export const networkHandlers: Pick<
     enactChange(call, { type: "network", name: call.params.name, value: call.body });
     return reply(networkFrom(sceneOf(peer, call.context), existing("network", name, peer.policy.networks)));
   },
-  deleteNetwork: (call) => {
-    enactChange(call, { type: "network", name: call.params.name, value: null });
-    return reply(undefined);
-  },
+  deleteNetwork: deletionOf("network"),
   listRules: ({ peer, query, context }) => {
     const { items, ...next } = pageOf(peer().policy.rules, ({ name }) => name, query);
     const scene = sceneOf(peer(), context);
@@ -53,18 +48,12 @@ export const networkHandlers: Pick<
     enactChange(call, { type: "rule", name, value: call.body });
     return reply(ruleFrom(sceneOf(call.peer(), call.context), existing("rule", name, call.peer().policy.rules)));
   },
-  deleteRule: (call) => {
-    enactChange(call, { type: "rule", name: call.params.name, value: null });
-    return reply(undefined);
-  },
+  deleteRule: deletionOf("rule"),
 };
 
 /** The context that all items of a list share. */
-interface Scene {
+interface Scene extends RuleScene {
   readonly peer: LocalPeer;
-  readonly gateways: Gateways;
-  /** The hosts that have an open ticket. */
-  readonly invited: ReadonlySet<string>;
   readonly planFaults: (gateway: PeerId) => Fault | undefined;
   /** The gateways that may be up or down. */
   readonly unknown: ReadonlySet<PeerId>;
@@ -74,7 +63,7 @@ export function sceneOf(peer: LocalPeer, { tickets, clock }: Pick<ApiContext, "t
   const invited = new Set(openTickets(peer, tickets, clock.now()).tickets.map(({ id }) => id));
   const { unknown } = presenceOf(peer);
   const planFaults = (id: PeerId) => (hasCurrentReport(peer, unknown, id) ? planFaultOf(peer, id) : undefined);
-  return { peer, gateways: gatewaysIn(peer.planSource()), invited, planFaults, unknown };
+  return { peer, gateways: gatewaysIn(peer.planSource()), invited, planFaults, unknown, now: clock.now() };
 }
 
 /** The last report of a peer is outdated if the peer is down, or may be down. */
@@ -141,19 +130,3 @@ function stateOf(peer: LocalPeer, network: NetworkValue): Pick<Network, "state" 
     BEST_FIRST.flatMap((wanted) => seen.filter((one) => one.state === wanted))[0] ?? {};
   return { state, ...(reason === undefined ? {} : { reason }) };
 }
-
-export function ruleFrom({ peer, gateways, invited }: Scene, rule: RuleValue & Authored): Rule {
-  const { access } = peer.policy;
-  const is_expired = rule.expires_at === undefined ? undefined : endOfRule(rule) <= peer.clock.now();
-  const found = is_expired ? [] : faultsOfRule(rule, access, gateways);
-  const isInvited = (name: string) => access.select(name).networks[0]?.peer_ids.every((id) => invited.has(id));
-  const faults = found
-    .filter(({ facts }) => facts.network === undefined || !isInvited(facts.network))
-    .slice(0, MAX_FAULTS)
-    .map(withDetail);
-  const problem = found.length === 0 ? undefined : obstaclesTo(rule, access, gateways).join("; ");
-  return { ...(rule as Rule), is_expired, etag: etagFor(peer.policy, rule), ...(problem && { problem }), faults };
-}
-
-/** A list of rules has to fit into a relayed response. */
-const MAX_FAULTS = 8;

@@ -19,7 +19,7 @@ import {
   valueOfDelegation,
 } from "@arctic/client/schema";
 import type { PolicyLists, ResourceType } from "@arctic/controlplane";
-import { pendingAddress, placeholdersFor, refusalsIn, selectorShortener } from "@arctic/controlplane";
+import { flawOfExceptions, pendingAddress, placeholdersFor, refusalsIn, selectorShortener } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import {
   Access,
@@ -32,7 +32,15 @@ import {
   networksOfDevice,
   readName,
 } from "@arctic/core/access";
-import { delegatedGroups, isEnrolledName, isName, readDnsName, withoutClusterDomain } from "@arctic/core/internal";
+import {
+  delegatedGroups,
+  isEnrolledName,
+  isName,
+  mapSelectors,
+  readDnsName,
+  selectorsOf,
+  withoutClusterDomain,
+} from "@arctic/core/internal";
 import * as z from "zod";
 import type { Issue } from "../../config/yaml-issue.ts";
 
@@ -115,6 +123,9 @@ export const ruleSchema = ruleInputSchema.extend({
   name,
   from: listOr(ruleInputSchema.shape.from),
   to: listOr(ruleInputSchema.shape.to),
+  except: listOr(ruleInputSchema.shape.except)
+    .transform((list) => (list?.length ? list : undefined))
+    .optional(),
   proxy: ruleInputSchema.shape.proxy.transform((proxy) => (proxy === false ? proxy : undefined)).optional(),
   expires_at: ruleInputSchema.shape.expires_at.transform((time) => (time === "never" ? undefined : time)).optional(),
 });
@@ -214,7 +225,7 @@ export function withShortNames<File extends AccessSections>(file: File): File {
     ...file,
     ...(servers && { names: servers }),
     ...(domains && { domains: domains.map((domain) => ({ ...domain, to: domain.to.map(plain) })) }),
-    ...(access && { access: access.map((rule) => ({ ...rule, from: rule.from.map(short), to: rule.to.map(short) })) }),
+    ...(access && { access: access.map((rule) => mapSelectors(rule, short)) }),
   };
 }
 
@@ -238,10 +249,7 @@ export function accessIssues(file: AccessSections, isGroup: (name: string) => bo
     [],
     names,
     [],
-    [
-      ...(file.groups ?? []),
-      ...rules.flatMap(({ from, to }) => [...from, ...to]).filter((one) => isName(one) && isGroup(one)),
-    ],
+    [...(file.groups ?? []), ...rules.flatMap(selectorsOf).filter((one) => isName(one) && isGroup(one))],
   );
   const issue = (path: PropertyKey[], message: string | undefined): Issue[] =>
     message === undefined ? [] : [{ path, message }];
@@ -252,7 +260,9 @@ export function accessIssues(file: AccessSections, isGroup: (name: string) => bo
     }),
   );
   if (conflicts.length > 0) return conflicts;
-  const faults = rules.flatMap((rule, at) => issue(["access", at], access.flawOfRule(rule)?.[0]));
+  const faults = rules.flatMap((rule, at) =>
+    issue(["access", at], (access.flawOfRule(rule) ?? flawOfExceptions(rule, access))?.[0]),
+  );
   const isDevice = (name: string) => isEnrolledName(name) || file.devices?.some((one) => one.name === name) !== false;
   const strangers = (file.suspended ?? []).flatMap((name, at) =>
     issue(["suspended", at], isDevice(name) ? undefined : `is "${name}", which is not among devices`),
