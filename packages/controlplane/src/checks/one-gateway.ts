@@ -1,7 +1,7 @@
 /** Refuses a rule that can have no effect, because one gateway has both its ends. Pure. */
 
 import { type Access, isCarried, type Rule, type Selection, type Site } from "@arctic/core/access";
-import type { Draft, EditRefusal } from "./draft.ts";
+import type { Draft, EditRefusal } from "../resources/draft.ts";
 
 /**
  * Yields the new and the widened rules whose traffic Arctic never sees. A stored rule can still be narrowed or described,
