@@ -47,7 +47,12 @@ export function operatorOf(cluster: Cluster, tunnels: Tunnels, folder: string, o
   const applyRules = async (rules: readonly Rule[]) => {
     const { stdout } = await cluster.run("compose export");
     const access = rules.map((rule) =>
-      ruleInFile({ ...rule, from: rule.from.map(withPhoneName), to: rule.to.map(withPhoneName) }),
+      ruleInFile({
+        ...rule,
+        from: rule.from.map(withPhoneName),
+        to: rule.to.map(withPhoneName),
+        ...(rule.except && { except: rule.except.map(withPhoneName) }),
+      }),
     );
     writeFileSync(`${folder}/cluster.yaml`, stringify({ ...parse(stdout), access }));
     const preview = await previewOf(`compose diff ${folder}/cluster.yaml --prune`);

@@ -31,6 +31,7 @@ import {
   gatewaysOf,
   internetClients,
   internetGateway,
+  limitsOfService,
   losesIpv6Uplink,
   type Network,
   type Permission,
@@ -245,7 +246,20 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
     ...matches(one),
     ...(one.from.network.site === site ? matches(one, visibleCidr(one.from)) : []),
   ];
+  const limits = state.services.flatMap((name) =>
+    SERVICES[name].entry === host.name ? limitsOfService(state, name) : [],
+  );
+  const served4 = `ip daddr ${SERVED}`;
   return [
+    chain("to_service", "filter hook forward priority -20", [
+      ...['iifname "arx-0"', 'oifname != "arx-0"', "ct direction reply"].map(accept),
+      ...limits.flatMap(({ allowed, governed }) => [
+        ...allowed.flatMap(({ from, ports }) =>
+          portMatches(ports, 4).map((match) => `ip saddr ${cidrAt(site, from)} ${served4} ${match} accept`),
+        ),
+        ...governed.map((lan) => `ip saddr ${realCidrOf(lan)} ${served4} drop`),
+      ]),
+    ]),
     chain("to_networks", "", incoming.flatMap((one) => (one.to === "internet" ? [] : arriving(one))).map(accept)),
     chain("from_devices", "filter hook prerouting priority raw", ownSourcesOnly(state, host.name)),
     chain("from_core", "filter hook prerouting priority 10", [

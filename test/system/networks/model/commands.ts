@@ -47,7 +47,8 @@ export function commandsBetween(before: State, after: State): string[] {
       .filter((name) => !before.services.includes(name))
       .map((name) => {
         const { entry, exit } = SERVICES[name];
-        return `services create --name ${name} --source-peer ${entry} --target-peer ${exit} --dest-cidr ${SERVED}`;
+        const rules = after.servicesFollowRules ? "" : " --no-follow-rules";
+        return `services create --name ${name} --source-peer ${entry} --target-peer ${exit} --dest-cidr ${SERVED}${rules}`;
       }),
     ...before.services.filter((name) => !after.services.includes(name)).map((name) => `services delete ${name} --yes`),
   ];
@@ -90,17 +91,18 @@ function ruleCommands(before: State, after: State, rule: Rule): string[] {
   const old = before.rules.find(({ name }) => name === rule.name);
   if (isDeepStrictEqual(old, rule)) return [];
   const proxy = rule.isProxied === (old?.isProxied ?? true) ? "" : ` --${rule.isProxied ? "" : "no-"}proxy`;
-  const { from, to } = withServerNames(after, rule);
+  const { from, to, except = [] } = withServerNames(after, rule);
+  const exceptions = (rule.except ?? old?.except) === undefined ? "" : ` --except=${except.join()}`;
   // A new rule opens the gateway that it names without a flag.
   const { opensGateways = true } = rule;
   const opens = opensGateways === (old?.opensGateways ?? true) ? "" : ` --${opensGateways ? "" : "no-"}open-gateways`;
-  const flags = `--from ${from.join()} --to ${to.join()} --ports ${rule.ports}${proxy}${opens}`;
+  const flags = `--from ${from.join()} --to ${to.join()} --ports ${rule.ports}${exceptions}${proxy}${opens}`;
   return [old === undefined ? `access allow --name ${rule.name} ${flags}` : `access update ${rule.name} ${flags}`];
 }
 
 /** The rule in a compose file. It must say what {@link ruleCommands} says. */
-export function ruleInFile({ name, from, to, ports, isProxied, opensGateways }: Rule): object {
-  return { name, from, to, ports: ports.split(","), proxy: isProxied, opens_gateways: opensGateways };
+export function ruleInFile({ name, from, to, except, ports, isProxied, opensGateways }: Rule): object {
+  return { name, from, to, except, ports: ports.split(","), proxy: isProxied, opens_gateways: opensGateways };
 }
 
 const namesOf = ({ networks, internet }: State): string[] => [

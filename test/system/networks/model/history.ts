@@ -34,6 +34,7 @@ import {
   permissionsOf,
   type Rule,
   type State,
+  sideOf,
   visiblePrefix,
 } from "./state.ts";
 
@@ -87,13 +88,16 @@ export function historyOf(seed: number): History {
   const ofPeople = Array<Change>(setup.isPhoneEnrolled ? 15 : 0).fill(addOrDeleteDevice);
   const changes = setup.deviceGateways === undefined ? CHANGES : [...CHANGES, ...DEVICE_CHANGES, ...ofPeople];
   const dice = diceOf(createRandom(seed + 2 ** 20).fork());
-  const steps: Step[] = [
-    { state: { ...firstState(dice, setup), hasNames: seed % 2 === 1 || setup.isPhoneEnrolled === true } },
-  ];
+  const extra = diceOf(createRandom(seed + 2 ** 21).fork());
+  const hasNames = seed % 2 === 1 || setup.isPhoneEnrolled === true;
+  const first: State = { ...firstState(dice, setup), hasNames, servicesFollowRules: seed % 3 !== 0 };
+  const steps: Step[] = [{ state: changeException(extra, changeException(extra, first, setup).state, setup).state }];
   while (steps.length <= STEPS) {
     const state = steps.at(-1)?.state ?? EMPTY;
     const change = state.failure !== undefined && dice.chance(0.5) ? recover : dice.pick(changes);
-    const step = change(dice, state, setup);
+    const drawnStep = change(dice, state, setup);
+    const addsException = change === changeRule && extra.chance(0.7);
+    const step = addsException ? changeException(extra, drawnStep.state, setup) : drawnStep;
     const next = { ...step.state, rules: step.state.rules.filter((rule) => isResolved(step.state, rule)) };
     if (step.event !== undefined || !isDeepStrictEqual(next, state)) steps.push({ ...step, state: next });
   }
@@ -338,6 +342,23 @@ const changeRule: Change = (dice, state) => {
   const changed = (rule: Rule) =>
     dice.chance(0.5) ? [{ ...rule, ports: dice.pick(PORTS), isProxied: true }] : ruleFrom(dice, state, rule.name);
   return { state: { ...state, rules: state.rules.flatMap((rule) => (rule === chosen ? changed(rule) : [rule])) } };
+};
+
+/** Gives a rule another exception, if the rule still connects something. */
+const changeException: Change = (dice, state) => {
+  const chosen = dice.pick(state.rules.filter(({ opensGateways }) => opensGateways === undefined));
+  if (chosen === undefined) return { state };
+  const [clients = [], servers = []] = (["from", "to"] as const).map((side) =>
+    sideOf(state, { ...chosen, except: [] }, side),
+  );
+  const parts = servers
+    .filter(({ network, isPart }) => !isPart && !network.device && !clients.some((one) => one.network === network))
+    .map(({ network }) => partOf(visiblePrefix(network)));
+  const wholes = [...clients, ...servers].flatMap(({ network }) => (network.device?.isEnrolled ? [] : network.name));
+  const candidates = parts.length > 0 && dice.chance(0.5) ? parts : wholes;
+  const changed = { ...chosen, except: candidates.length === 0 ? [] : [dice.pick(candidates)] };
+  if (changed.except.length === 0 || permissionsOf({ ...state, rules: [changed] }).length === 0) return { state };
+  return { state: { ...state, rules: state.rules.map((rule) => (rule === chosen ? changed : rule)) } };
 };
 
 const deleteRule: Change = (dice, state) => {

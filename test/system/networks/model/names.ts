@@ -27,5 +27,10 @@ export function answerAt(site: Site, { network, addresses }: Server): readonly s
 export function withServerNames(state: State, rule: Rule): Rule {
   const nameOf = (selector: string): string =>
     serversOf(state).find(({ network }) => partOf(visiblePrefix(network)) === selector)?.name ?? selector;
-  return { ...rule, from: rule.from.map(nameOf), to: rule.to.map(nameOf) };
+  return {
+    ...rule,
+    from: rule.from.map(nameOf),
+    to: rule.to.map(nameOf),
+    ...(rule.except && { except: rule.except.map(nameOf) }),
+  };
 }

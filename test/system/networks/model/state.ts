@@ -8,6 +8,7 @@ import {
   type Family,
   familyOf,
   type Gateway,
+  HOST,
   isDevice,
   type Lan,
   OWN_NUMBER,
@@ -28,6 +29,8 @@ export interface State {
   readonly order: readonly Gateway[];
   readonly rules: readonly Rule[];
   readonly services: readonly ServiceName[];
+  /** Whether the services carry only what the rules allow between named networks. */
+  readonly servicesFollowRules: boolean;
   readonly failure: Failure | undefined;
   /** Where the laptop is. */
   readonly location: Location;
@@ -44,6 +47,8 @@ export interface Rule {
   readonly name: string;
   readonly from: readonly string[];
   readonly to: readonly string[];
+  /** Whole networks and devices, or the part of a network that only `to` selects. */
+  readonly except?: readonly string[];
   /** In the format of the flag `--ports`. */
   readonly ports: string;
   readonly isProxied: boolean;
@@ -76,6 +81,7 @@ export const EMPTY: State = {
   order: ["b"],
   rules: [],
   services: [],
+  servicesFollowRules: true,
   failure: undefined,
   location: HOME,
   hasNames: false,
@@ -87,6 +93,8 @@ export interface Selection {
   readonly isPart: boolean;
   /** Present if the selection is one of a gateway's own addresses: that address's number. */
   readonly own?: number;
+  /** Present if the selection is a block of the hosts around the network's part: the block's first number and size. */
+  readonly block?: readonly [first: number, size: number];
 }
 
 /** Clients that a rule lets connect to servers at another site. If one end is a device, both may be at one site. */
@@ -135,30 +143,50 @@ export function select({ networks, devices }: State, selector: string): Selectio
 }
 
 /** Whether every item of the rule selects something. */
-export const isResolved = (state: State, { from, to }: Rule): boolean =>
-  [...from, ...to].every(
+export const isResolved = (state: State, { from, to, except = [] }: Rule): boolean =>
+  [...from, ...to, ...except].every(
     (selector) => select(state, selector).length > 0 || state.internet.some((family) => INTERNET[family] === selector),
   );
 
+/** The hosts of a network without its part. No machine has a number beyond these. */
+const BLOCKS = [
+  [0, 8],
+  [16, 16],
+  [32, 32],
+  [64, 64],
+] as const;
+
+/** Returns what one side of a rule selects without the rule's exceptions. */
+export function sideOf(state: State, rule: Rule, side: "from" | "to"): Selection[] {
+  const holes = (rule.except ?? []).flatMap((selector) => select(state, selector));
+  return rule[side]
+    .flatMap((selector) => select(state, selector))
+    .flatMap((selection) => {
+      const own = holes.filter(({ network }) => network === selection.network);
+      if (own.length === 0) return selection;
+      if (own.some(({ isPart }) => !isPart)) return [];
+      if (selection.own !== undefined) return selection;
+      return selection.isPart ? [] : BLOCKS.map((block) => ({ ...selection, isPart: true, block }));
+    });
+}
+
 export function permissionsOf(state: State): Permission[] {
   return state.rules.flatMap((rule) =>
-    rule.from
-      .flatMap((selector) => select(state, selector))
-      .flatMap((from) => {
-        const { site, real, device } = from.network;
-        const isApart = (other: Lan) => other.site !== site || other.device?.name !== device?.name;
-        const servers = rule.to
-          .flatMap((selector) => select(state, selector))
-          .filter(({ network }) => isApart(network) && familyOf(network.real) === familyOf(real));
-        const isOffered = site !== "b" || device !== undefined;
-        const internet = isOffered && rule.to.includes(INTERNET[familyOf(real)]) ? (["internet"] as const) : [];
-        return [...servers, ...internet].map((to) => ({
-          from,
-          to,
-          ports: rule.ports,
-          opensGateways: rule.opensGateways === true,
-        }));
-      }),
+    sideOf(state, rule, "from").flatMap((from) => {
+      const { site, real, device } = from.network;
+      const isApart = (other: Lan) => other.site !== site || other.device?.name !== device?.name;
+      const servers = sideOf(state, rule, "to").filter(
+        ({ network }) => isApart(network) && familyOf(network.real) === familyOf(real),
+      );
+      const isOffered = site !== "b" || device !== undefined;
+      const internet = isOffered && rule.to.includes(INTERNET[familyOf(real)]) ? (["internet"] as const) : [];
+      return [...servers, ...internet].map((to) => ({
+        from,
+        to,
+        ports: rule.ports,
+        opensGateways: rule.opensGateways === true,
+      }));
+    }),
   );
 }
 
@@ -173,9 +201,11 @@ export const losesIpv6Uplink = (state: State, { site, link }: Lan): boolean =>
   );
 
 /** The addresses of a selection, as a site sees them. */
-export function cidrAt(site: Site, { network, isPart, own }: Selection): string {
+export function cidrAt(site: Site, { network, isPart, own, block }: Selection): string {
   if (isDevice(network)) return realCidrOf(network);
   const prefix = network.site === site ? network.real : visiblePrefix(network);
+  if (block !== undefined)
+    return `${addressIn(prefix, block[0])}/${(familyOf(prefix) === 4 ? 32 : 128) - Math.log2(block[1])}`;
   return own === undefined ? (isPart ? partOf : cidrOf)(prefix) : hostIn(prefix, own);
 }
 
@@ -187,8 +217,25 @@ export const visibleCidr = (selection: Selection): string =>
   cidrAt(selection.network.site === "a" ? "b" : "a", selection);
 
 /** Whether a selection contains an address of its own site. */
-export function hasAddress({ network: { real }, isPart, own }: Selection, address: string): boolean {
+export function hasAddress({ network: { real }, isPart, own, block = [8, 8] }: Selection, address: string): boolean {
   if (own !== undefined) return address === addressIn(real, own);
   const number = Number.parseInt(address.slice(real.length), familyOf(real) === 6 ? 16 : 10);
-  return address.startsWith(real) && (!isPart || (number >= 8 && number < 16));
+  return address.startsWith(real) && (!isPart || (number >= block[0] && number < block[0] + block[1]));
+}
+
+/** The clients for which a service needs a rule, and the permissions that let them through. */
+export function limitsOfService(state: State, name: ServiceName): { governed: Network[]; allowed: Permission[] } {
+  const { entry, exit } = SERVICES[name];
+  const lan = networkNamed(state, "b");
+  // The services name b's real addresses, which identify a mapped network only at its own gateway.
+  const isNamed = lan !== undefined && (!lan.isMapped || gatewaysOf(state, "b").includes(exit));
+  const lans = state.networks.filter(({ site, real }) => site === entry && familyOf(real) === 4);
+  const isServed = ({ to }: Permission) => to !== "internet" && hasAddress(to, addressIn(lan?.real ?? "", HOST.served));
+  return {
+    governed: [
+      ...(isNamed && state.servicesFollowRules ? lans : []),
+      ...state.devices.filter(({ device }) => device?.gateway === entry),
+    ],
+    allowed: isNamed ? permissionsOf(state).filter((one) => one.from.network.site === entry && isServed(one)) : [],
+  };
 }
