@@ -216,7 +216,12 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     const { made } = cluster.at(0);
     const { client } = cluster.at(1);
     const routes = [{ priority: 0, dest_cidr: "10.0.0.0/24" }];
-    const { id } = await client.createService({ name: "old way", target_peer_id: made.peer_id, routes });
+    const { id } = await client.createService({
+      name: "old way",
+      follows_rules: false,
+      target_peer_id: made.peer_id,
+      routes,
+    });
     const cell = page.locator(".matrix tbody tr").last().locator("td").nth(1);
     await cell.getByText("all ports").click();
     await page.getByRole("region", { name: "The chosen cell" }).getByRole("link", { name: "old way" }).waitFor();

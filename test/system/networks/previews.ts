@@ -142,6 +142,8 @@ function isAbout(line: string, probe: Probe, from: Lan, targets: readonly string
 /** A device's line has no addresses. An address in a LAN counts in its real and in its mapped form. */
 function hasAddress(cidrs: string | undefined, address: string, lan: Lan | undefined): boolean {
   if (cidrs === undefined) return true;
+  const [whole = "", holes] = cidrs.split(" except ");
+  if (holes !== undefined) return hasAddress(whole, address, lan) && !hasAddress(holes, address, lan);
   const list = new BlockList();
   const type = `ipv${familyOf(address)}` as const;
   for (const [network = "", length] of cidrs.split(",").map((cidr) => cidr.split("/")))

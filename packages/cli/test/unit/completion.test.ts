@@ -57,7 +57,7 @@ test("unused flags, and values of flags", () => {
   expect(after("peers list --l")).toEqual(["--local"]);
   expect(after("peers list --local --lo")).toEqual([]);
   expect(after("peers list -o ")).toEqual(["table", "json", "yaml"]);
-  expect(after("services update lan --no-f")).toEqual(["--no-fully-transparent"]);
+  expect(after("services update lan --no-f")).toEqual(["--no-fully-transparent", "--no-follow-rules"]);
   expect(after("autocomplete ")).toEqual(["bash", "zsh", "fish"]);
 });
 

@@ -186,7 +186,7 @@ export const serviceOperations = {
     ...base,
     method: "POST",
     path: "/v1/services/check",
-    access: "services.read",
+    access: "services.write",
     license: "exempt",
     summary: "What a new service would open beyond the rules; changes nothing",
     body: createServiceSchema,

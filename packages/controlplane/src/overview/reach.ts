@@ -2,7 +2,6 @@
 
 import type { Service } from "@arctic/client/schema";
 import {
-  type Access,
   contains,
   formatPorts,
   hasPorts,
@@ -18,6 +17,7 @@ import {
 } from "@arctic/core/access";
 import { type Cidr, formatAddress, parseCidr } from "@arctic/core/cidr";
 import { uncut } from "@arctic/core/internal";
+import { type Named, namesDevices } from "../records/service-openings.ts";
 import type { Focus, Party } from "./parties.ts";
 
 /**
@@ -42,16 +42,17 @@ export type Sample = Readonly<Record<"source" | "destination" | "port", string>>
 
 /** Returns a function that finds the reach between two parties. */
 export function reachBetween(
-  access: Access,
+  named: Named,
   services: readonly Service[],
 ): (from: Party, to: Party) => Reach | undefined {
+  const { access } = named;
   const asClient = sharesOn("from", access.rules);
   const asServer = sharesOn("to", access.rules);
   const servicesByEntry = Map.groupBy(services, ({ source_peer_id }) => source_peer_id);
   return (from, to) => {
     const ruled = byRules(asClient(from), asServer(to), from.kind === "group" || to.kind === "group");
     if (ruled?.isWhole || from.name === to.name) return ruled;
-    const served = byServices(servicesByEntry, from, to);
+    const served = byServices(servicesByEntry, from, to, named);
     if (ruled === undefined || served === undefined || served.isWhole) return served ?? ruled;
     const samples = () => [...ruled.samples(), ...served.samples()];
     return { ...ruled, text: `${ruled.text}; ${served.text}`, services: served.services, samples };
@@ -208,12 +209,13 @@ function byServices(
   servicesByEntry: ReadonlyMap<string, readonly Service[]>,
   clients: Party,
   servers: Party,
+  named: Named,
 ): Reach | undefined {
   const waysByPair = clients.members.flatMap((client) => {
     const services = client.peer_ids.flatMap((id) => servicesByEntry.get(id) ?? []);
     if (services.length === 0) return [[]];
     return servers.members.map((server) =>
-      servedWays(services, client, server).filter(
+      servedWays(services, client, server, named).filter(
         ({ from, to }) => isInFocus(clients, client, from) && isInFocus(servers, server, to),
       ),
     );
@@ -242,11 +244,12 @@ interface ServedWay {
   readonly isWhole: boolean;
 }
 
-function servedWays(services: readonly Service[], client: Member, server: Member): ServedWay[] {
-  const within = ({ cidr }: Member, route: string | undefined): { part: Cidr; isWhole: boolean }[] => {
+function servedWays(services: readonly Service[], client: Member, server: Member, names: Named): ServedWay[] {
+  const within = ({ cidr, device }: Member, route: string | undefined): { part: Cidr; isWhole: boolean }[] => {
     const whole = parseCidr(cidr);
     const named = route === undefined ? whole : parseCidr(route);
     if (whole === undefined || named === undefined || !overlaps(whole, named)) return [];
+    if (device !== undefined && (route === undefined || !namesDevices(named, names))) return [];
     return [named.prefix > whole.prefix ? { part: named, isWhole: false } : { part: whole, isWhole: true }];
   };
   return services

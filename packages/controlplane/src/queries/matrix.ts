@@ -8,9 +8,9 @@ import { withoutClusterDomain } from "@arctic/core/internal";
 import { isPlaceholder } from "../devices/enrolled.ts";
 import { deviceCountOf, matching, type Party, partiesOf } from "../overview/parties.ts";
 import { type Reach, reachBetween, type Sample } from "../overview/reach.ts";
+import { type NamingPolicy, namedIn } from "../records/service-openings.ts";
 
-export interface MatrixSource {
-  readonly access: Access;
+export interface MatrixSource extends NamingPolicy {
   /** Includes the networks that are not in force. */
   readonly networks: readonly Network[];
   readonly services: readonly Service[];
@@ -35,7 +35,7 @@ export async function accessMatrixOf(source: MatrixSource, query: MatrixQuery): 
   const allColumns = matching(parties.columns, short(to), source.access);
   const rows = allRows.slice(0, limit);
   const columns = allColumns.slice(0, limit);
-  const reachOf = reachBetween(source.access, source.services);
+  const reachOf = reachBetween(namedIn(source), source.services);
   const allowed = rows.flatMap((row) =>
     columns.flatMap((column) => {
       const reach = isUnfiltered(row, column, source.access) ? undefined : reachOf(row, column);

@@ -31,7 +31,7 @@ export type Side = "source" | "destination";
 export type Way = Readonly<Record<Side, Cidr>>;
 export type Opening = Readonly<Record<Side, readonly Cidr[]>>;
 
-interface NamingPolicy {
+export interface NamingPolicy {
   readonly access: Access;
   readonly deviceRange?: string | undefined;
   readonly delegation?: { readonly range?: string | undefined } | undefined;

@@ -1,5 +1,6 @@
 /** Computes which connections begin or cease to work if networks and rules change. */
 
+import { groupBy } from "../base/collections.ts";
 import { formatCidr } from "../encoding/cidr.ts";
 import { type Access, isCarried } from "./access.ts";
 import { capturesOf, type End, type Grant, grantsOf, type HostPorts, landmarksOf } from "./grants.ts";
@@ -18,7 +19,7 @@ import {
 export interface AccessDifference {
   /**
    * Such as `lyon (10.2.0.0/24) → hq (10.1.0.0/24): tcp/443`. If a part of that traffic does not change, the line goes on
-   * with `, but not 10.2.0.8/29 → 10.1.0.0/24: tcp/443`.
+   * with `, but not 10.2.0.8/29 → 10.1.0.0/24: tcp/443`. An end may be `hq (10.1.0.0/24 except 10.1.0.7/32)`.
    */
   readonly opens: readonly string[];
   readonly closes: readonly string[];
@@ -73,15 +74,44 @@ function beyond(grants: readonly Grant[], others: readonly Grant[], limit: numbe
   const clientOf = standingLookup("from", grants, others);
   const serverOf = standingLookup("to", grants, others);
   const otherById = new Map(others.map((grant) => [grant.id, grant]));
-  const lineByEnds = new Map<string, string>();
+  const lineByEnds = new Map<string, Line>();
   for (const grant of grants.filter(({ isImplied }) => !isImplied))
     for (const [client, server] of changedPairs(grant, otherById.get(grant.id), clientOf, serverOf)) {
-      if (lineByEnds.size >= limit) return [...lineByEnds.values()];
-      const ends = `${endText(client.end)} → ${endText(server.end)}`;
-      const text = lineByEnds.has(ends) ? "" : changeText(client, server);
-      if (text !== "") lineByEnds.set(ends, `${ends}: ${text}`);
+      if (lineByEnds.size >= limit) return [...lineByEnds.values()].map(lineText);
+      const line = { from: shown(client.end), to: shown(server.end) };
+      const ends = `${line.from.text} → ${line.to.text}`;
+      const ports = lineByEnds.has(ends) ? "" : changeText(client, server);
+      if (ports !== "") lineByEnds.set(ends, { ...line, ports });
     }
-  return [...lineByEnds.values()];
+  return joined("from", joined("to", [...lineByEnds.values()])).map(lineText);
+}
+
+interface Line extends Readonly<Record<Side, { readonly end: End; readonly text: string }>> {
+  readonly ports: string;
+}
+
+const shown = (end: End): Line[Side] => ({ end, text: endText(end) });
+const lineText = ({ from, to, ports }: Line): string => `${from.text} → ${to.text}: ${ports}`;
+
+/** Joins the lines that differ only in the part of one network, if it is shorter to say what they leave out. */
+function joined(side: Side, lines: readonly Line[]): Line[] {
+  const keyOf = (line: Line) => `${line[side].end.place} ${line[side === "to" ? "from" : "to"].text} ${line.ports}`;
+  const groups = groupBy(lines, keyOf);
+  const lineByKey = new Map<string, Line>();
+  for (const [key, group] of groups) {
+    const [first] = group;
+    if (first === undefined || group.length < 3) continue;
+    const { end } = first[side];
+    const whole = end.network.addresses;
+    const holes = without(
+      whole,
+      group.map((line) => line[side].end.cidr),
+    );
+    if (holes.length === 0 || holes.length >= group.length) continue;
+    const text = `${end.name} (${formatCidr(whole)} except ${holes.map(formatCidr).join()})`;
+    lineByKey.set(key, { ...first, [side]: { end, text } });
+  }
+  return [...new Set(lines.map((line) => lineByKey.get(keyOf(line)) ?? line))];
 }
 
 /**

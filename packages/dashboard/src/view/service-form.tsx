@@ -184,7 +184,7 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
           </>
         )}
         <Check
-          label="Between named networks, carry only what the rules allow"
+          label="Between the cluster's networks, carry only what the rules allow"
           isOn={draft.followsRules}
           onChange={(followsRules) => change({ followsRules })}
         />

@@ -35,7 +35,18 @@ export const overviewHandlers: Pick<Handlers, "getOverview" | "getAccessMatrix">
     const services = records.map((record) => serviceFrom(peer, record, stateOf));
     const check = connectionChecker(peer);
     return reply(
-      await accessMatrixOf({ access, networks, services, clusterDomain, check: async (one) => check(one) }, call.query),
+      await accessMatrixOf(
+        {
+          deviceRange: peer.policy.deviceRange,
+          delegation: peer.policy.delegation,
+          access,
+          networks,
+          services,
+          clusterDomain,
+          check: async (one) => check(one),
+        },
+        call.query,
+      ),
     );
   },
 };

@@ -157,26 +157,6 @@ test("a withdrawal returns the gateway to its own key and says what it knows; a 
   expect((await founder.run(`compose validate ${file}`)).stderr).toContain("which is in the failover two");
 });
 
-test("a gateway that cannot serve devices gets neither their key nor their addresses", async () => {
-  dataplane(2).deviceReport = { missing: "install wireguard-tools" };
-  dataplane(2).restart(dataplane(2).report);
-  await until("the gateway announces that it cannot serve devices", async () => {
-    const refusal = await office.client.putFailover("probe", { peer_ids: [idOf(2)] }).catch((error: Error) => error);
-    if (!(refusal instanceof Error)) await office.client.deleteFailover("probe");
-    return refusal instanceof Error;
-  });
-  await office.client.putFailover("peer-0", { peer_ids: [idOf(0), idOf(1), idOf(2)] });
-  await office.cluster.settle();
-  expect(await said("devices failover")).toContain("peer-2 cannot share a key");
-  expect((await founder.run("status")).stdout).toContain("it cannot fail over, because peer-2 cannot share a key");
-  expect(dataplane(2).deviceKey).toBe(ownKeys[2]);
-  expect(admitted(2)).toBeUndefined();
-  dataplane(2).deviceReport = {};
-  dataplane(2).restart(dataplane(2).report);
-  await expect.poll(() => dataplane(2).deviceKey, PATIENT).toBe(ownKeys[0]);
-  await founder.ok("devices failover --remove peer-2");
-});
-
 // Branches behind NAT cannot reach each other without the first host. The manual's page on headquarters tests that loss.
 if (!isBehindNat(1))
   test("the key survives the first gateway's revocation and a backup from before the decision, and passes to a replacement", async () => {

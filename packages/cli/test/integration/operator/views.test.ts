@@ -15,7 +15,12 @@ beforeAll(async () => {
   await client.putNetwork("lab", { cidr: "10.2.0.0/24", peer_ids: [lab] });
   await client.putDevice("laptop", { peer_id: hq, groups: ["staff"], public_key: createDeviceKeys().public_key });
   await client.putRule("web", { from: ["staff", "lab"], to: ["hq"], ports: ["tcp/443"] });
-  await client.createService({ name: "old", target_peer_id: lab, routes: [{ priority: 0, dest_cidr: "10.2.0.0/24" }] });
+  await client.createService({
+    name: "old",
+    follows_rules: false,
+    target_peer_id: lab,
+    routes: [{ priority: 0, dest_cidr: "10.2.0.0/24" }],
+  });
   await cluster.settle();
 });
 afterAll(() => office.remove());
