@@ -19,7 +19,7 @@ export async function readDeviceState(client: Client): Promise<DeviceState | und
 
 /** Returns the devices that one of the credentials added or last re-keyed. */
 export function devicesOf(clientIds: readonly string[], devices: readonly Device[]): Device[] {
-  return devices.filter(({ added_by, key_set_by }) => clientIds.includes(added_by) || clientIds.includes(key_set_by));
+  return devices.filter(({ added_by, key_set_by }) => clientIds.some((id) => id === added_by || id === key_set_by));
 }
 
 /** Deletes the devices, and returns those that it could not delete. One failure does not stop the other deletions. */

@@ -205,9 +205,9 @@ const deviceSchema = z.object({
   ...changed,
   /** Absent for an expired device, and if the device's gateway serves no devices. */
   file_status: fileStatusSchema.optional(),
-  /** The credentials that added the device and that set its current key. */
-  added_by: clientId,
-  key_set_by: clientId,
+  /** The credentials that added the device and that set its current key. Absent for an enrolled device. */
+  added_by: clientId.optional(),
+  key_set_by: clientId.optional(),
   /** Present if a gateway has enrolled the device for a person. `expires_at` is then the end of the person's lease. */
   person: deviceOwnerSchema.optional(),
   /** Present while another gateway of the failover group holds the device's session. */
