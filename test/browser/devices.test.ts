@@ -182,8 +182,10 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
       const [, ...texts] = cells.find(([head]) => head?.split(" ")[0] === name) ?? [];
       for (const [at, destination] of columns.entries())
         for (const port of ["tcp/22", "tcp/443", "tcp/5900"]) {
-          const { is_allowed } = await client.checkAccess({ source, destination, port });
-          expect(is_allowed, `${source} ${destination} ${port}`).toBe(texts[at]?.includes(port));
+          const { is_allowed, is_unfiltered = false } = await client.checkAccess({ source, destination, port });
+          // A network's own cell is blank.
+          expect(is_unfiltered).toBe(texts[at] === "");
+          expect(is_allowed, `${source} ${destination} ${port}`).toBe(is_unfiltered || texts[at]?.includes(port));
         }
     }
     expect(await page.locator(".matrix .refused").count()).toBe(0);

@@ -27,7 +27,7 @@ const INPUTS: readonly (readonly [Field, string, string[] | string | undefined |
   ["expires_at", "01/02/2099", /write the year first/],
 ];
 
-const RULE = { from: ["hq"], to: ["lab"], ports: ["tcp/9"] };
+const RULE = { from: ["all"], to: ["lab"], ports: ["tcp/9"] };
 
 describeInBrowser("input as people type it", () => {
   let office: Office;
@@ -77,13 +77,13 @@ describeInBrowser("input as people type it", () => {
     async compose(field, text) {
       const entry =
         field === "ports"
-          ? `access: [{ name: web, from: hq, to: lab, ports: [${text}] }]`
+          ? `access: [{ name: web, from: all, to: lab, ports: [${text}] }]`
           : `devices: [{ name: phone, peer: peer-0, public_key: "${device.public_key}", expires_at: ${text} }]`;
       const lines = [
         "version: v1",
         `peers: [{ name: peer-0, address: "${office.agent.address()}" }]`,
         "networks: [{ name: hq, cidr: 10.1.0.0/24, peer: peer-0 }, { name: lab, cidr: 10.2.0.0/24, peer: peer-0 }]",
-        field === "ports" ? "devices:" : "access: [{ name: web, from: hq, to: lab }]",
+        field === "ports" ? "devices:" : "access: [{ name: web, from: all, to: lab }]",
         entry,
       ];
       writeFileSync(office.at("cluster.yaml"), lines.join("\n"));

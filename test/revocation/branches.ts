@@ -63,7 +63,7 @@ export class Branches {
     this.#owner = cluster.copyConfig("founder", "owner");
     const { credentials } = await this.#run(this.#owner, cluster.hq, "credentials list");
     this.#founderId = credentials.find(({ is_current }: { is_current: boolean }) => is_current).client_id;
-    const rule = `--name ${RULE} --from plant --to ${this.#opened.name}.gateway --ports ssh`;
+    const rule = `--name ${RULE} --from plant,office --to ${this.#opened.name}.gateway --ports ssh`;
     await this.#run(CARETAKER, cluster.hq, `access allow ${rule}`);
     await this.check();
   }

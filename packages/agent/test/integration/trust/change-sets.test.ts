@@ -23,7 +23,7 @@ const rule = (name: string, to = "lab", port = 80): PolicyChange => ({
   value: { from: ["hq"], to: [to], ports: [`tcp/${port}`] },
 });
 const manyRules = (count: number, port: number) =>
-  Array.from({ length: count }, (_, at) => rule(`r${at}`, "lab", port));
+  Array.from({ length: count }, (_, at) => rule(`r${at}`, "all", port));
 const stateOf = async (reader: Client) =>
   [await reader.allNetworks(), await reader.allRules()].flat().map(({ etag }) => etag);
 
