@@ -154,7 +154,9 @@ export function accessParts(ruleset: Ruleset): { sets: NftSet[]; chains: Chain[]
       rules: [...addressIn("daddr", access.closed).map((match) => `${match} goto exit_denied`), "goto exit_allowed"],
     },
     ...ANSWER_CHAINS,
-    ...limitChains(ruleset, (matches, toward) => sets.conditionsOf(matches, toward === "server" ? TO_SERVER : TO_CLIENT)),
+    ...limitChains(ruleset, (matches, toward) =>
+      sets.conditionsOf(matches, toward === "server" ? TO_SERVER : TO_CLIENT),
+    ),
   ];
   return {
     sets: [
