@@ -122,7 +122,11 @@ export function failedControls(now: Situation, probes: readonly Probe[], [outcom
 function controlsBetweenSites({ setup, state }: Situation, probes: readonly Probe[]): Probe[] {
   const isOpen = permissionsOf(state).some(
     ({ from, to, ports }) =>
-      from.network.name === "a" && to !== "internet" && to.network.name === "b" && ports === "all",
+      from.network.name === "a" &&
+      to !== "internet" &&
+      to.network.name === "b" &&
+      to.own === undefined &&
+      ports === "all",
   );
   if (!isOpen || state.failure !== undefined || setup.hosts.some(({ hasNamespace }) => !hasNamespace)) return [];
   const isMain = (address = "") => address.endsWith(`.${HOST.main}`);

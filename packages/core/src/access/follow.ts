@@ -90,9 +90,9 @@ export function followConnection(traffic: Traffic, topology: Topology): Followed
     : (outcomes.find(({ type }) => type === "carried") ?? outcomes.find(({ type }) => type === "refused"));
   const ends = { from: from?.name, to: to?.name };
   const notes = [...new Set(first?.notes)];
+  const outside = lan && first && verdictOutside({ traffic, lan, to }, first, topology);
+  if (outside !== undefined) return { ...outside, ...ends, rules: [], services: [] };
   if (first?.type !== "carried") {
-    const outside = lan && first && verdictOutside({ traffic, lan, to }, first, topology);
-    if (outside !== undefined) return { ...outside, ...ends, rules: [], services: [] };
     const refusal = first?.type === "refused" ? first.reason : whyIgnored({ traffic, lan, to }, first?.reason);
     return {
       is_allowed: false,

@@ -148,7 +148,8 @@ export function capturesOf({ rules, networks }: Access): Grant[] {
     const ofIpv6: Grant = {
       id: `${name} ::/0`,
       from: lansIn(lans.map((network) => ({ network, cidr: network.addresses }))),
-      to: sideOf([uplinkTo(whole.network, { family: 6, network: 0n, prefix: 0 })]),
+      // A place of its own keeps this end apart from the network `::/0`, which IPv4 clients cannot reach.
+      to: sideOf([endAt(whole.network, { family: 6, network: 0n, prefix: 0 }, whole.name, "the IPv6 uplink")]),
       ports: undefined,
     };
     return [grant, ofIpv6];

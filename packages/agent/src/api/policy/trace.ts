@@ -206,23 +206,27 @@ function withExitFault(peer: LocalPeer, trace: Trace): Trace {
 }
 
 /**
- * Explains a connection that nothing takes, if the client is in no network or if Arctic does not filter the connection.
+ * Explains a failure if the client is in no network, and says if Arctic does not filter the connection.
  * The data plane cannot tell, because it knows only its own networks.
  */
 function withAdvice(peer: LocalPeer, { protocol, port, ...request }: TraceRequest, trace: Trace): Trace {
   const [first] = trace.hops;
   const source = trace.source === undefined ? undefined : parseAddress(asRulesSeeIt(peer, trace.source));
   const destination = parseAddress(request.destination);
-  const isUntaken = first?.status === "failing" && trace.service_id === undefined && request.service_id === undefined;
-  if (!isUntaken || source === undefined || destination?.family !== source.family) return trace;
+  if (first === undefined || request.service_id !== undefined) return trace;
+  if (source === undefined || destination?.family !== source.family) return trace;
+  const isUntaken = first.status === "failing" && trace.service_id === undefined;
+  // A route to the internet also matches a network of the client's own site, whose traffic never takes that route.
+  const isWithinSite = peer.policy.access.lanAt(destination)?.peer_ids.includes(peer.identity.peerId) === true;
+  if (!isUntaken && !isWithinSite) return trace;
   const { from, to, is_allowed, is_unfiltered, reason } = checkTraffic(peer, {
     source,
     destination,
     protocol: PROTOCOLS[protocol],
     port,
   });
-  if (is_unfiltered) return { ...trace, hops: [{ ...first, status: "unknown", text: reason }] };
-  return from === undefined && to !== undefined && !is_allowed
+  if (is_unfiltered) return { source: trace.source, hops: [{ name: "service", status: "unknown", text: reason }] };
+  return isUntaken && from === undefined && to !== undefined && !is_allowed
     ? { ...trace, hops: [{ ...first, text: reason }] }
     : trace;
 }

@@ -77,3 +77,11 @@ test("a rule to the IPv4 internet takes the IPv6 uplink from its clients' interf
   expect(await check("hq servers")).toMatch(/^0 not filtered/);
   expect(await check("hq 198.51.100.7")).toMatch(/^1 not allowed/);
 });
+
+test("a mapped network of the client's own gateway is not filtered, even if rules for all and for the internet match it", async () => {
+  await ok("networks update servers --as 10.201.1.0/24 --yes");
+  await ok("access allow --from all --to all");
+  expect(await check("10.1.0.9 10.201.1.5")).toMatch(/^0 not filtered .* the address 10\.1\.1\.5/);
+  office.dataplane.trace = { source: "10.1.0.9", hops: [{ name: "service", status: "failing", text: "no route" }] };
+  expect(await ok("trace 10.1.0.9 10.1.0.10 tcp/22")).toContain("not filtered by Arctic");
+});

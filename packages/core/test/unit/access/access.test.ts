@@ -135,6 +135,13 @@ describe("the difference between two sets of rules", () => {
     expect(difference(rules, [])).toEqual({ opens: closes, closes: opens });
   });
 
+  it("says that an IPv4 network loses its IPv6 uplink, even if its rule also names the IPv6 internet", () => {
+    const networks = [...NETWORKS, network("internet6", "::/0")];
+    const both = { ...rule("lyon", "internet"), to: ["internet6", "internet"] };
+    const { closes } = accessDifference(new Access(networks, []), new Access(networks, [both]));
+    expect(closes).toContain("lyon (10.2.0.0/24) → its own uplink (::/0): all ports");
+  });
+
   it("leaves out the part that another rule still allows", () => {
     const part = rule("10.2.0.8/29", "hq", "tcp/443");
     expect(difference([rule("lyon", "hq"), part], [part])).toEqual({
