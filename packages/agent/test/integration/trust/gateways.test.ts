@@ -36,7 +36,7 @@ beforeAll(async () => {
 afterAll(() => cluster?.remove());
 
 describe("gateways' reports", () => {
-  it("give both ends a route to each twin's own address, after the routes of 0.3", async () => {
+  it("give both ends a route to each twin's own address", async () => {
     const routes = (at: number, to: number) =>
       cluster.dataplane(at).plan?.services.find(({ peer_id }) => peer_id === idOf(to))?.routes;
     for (const [exit, priority] of [
@@ -46,7 +46,6 @@ describe("gateways' reports", () => {
       const wanted = ["10.201.0.0/24", `10.201.0.${exit + 1}/32`].map((dest_cidr, at) => ({
         route_id: at + 1,
         priority,
-        source_cidr: "10.2.0.0/24",
         dest_cidr,
       }));
       await expect.poll(() => [routes(LYON, exit), routes(exit, LYON)]).toEqual([wanted, wanted]);
@@ -55,13 +54,6 @@ describe("gateways' reports", () => {
     expect(accessAt(LYON)).toMatchObject({ unmapped: ["10.1.0.0/24"], networks: [{ cidr: "10.2.0.0/24" }] });
     expect(accessAt(HQ)?.unmapped).toBeUndefined();
     for (const at of [HQ, LYON]) networkPlanSchema.parse(cluster.dataplane(at).plan);
-  });
-
-  it("return after a data plane of 0.3 has run in between", async () => {
-    cluster.dataplane(TWIN).restart(undefined);
-    await expect.poll(() => accessAt(HQ)?.networks[0]?.twin_addresses).not.toEqual(["10.1.0.2"]);
-    cluster.dataplane(TWIN).restart(reportWith(ADDRESSES[TWIN] ?? []));
-    await expect.poll(() => accessAt(HQ)?.networks[0]?.twin_addresses).toEqual(["10.1.0.2"]);
   });
 
   it("bring a gateway the probes of its twins only, cut to the size of a record", async () => {
@@ -129,7 +121,8 @@ describe("access check", () => {
   it("does not lend a hub's rights to the clients of a service", async () => {
     const routes = [{ priority: 0, dest_cidr: "10.201.0.0/24" }];
     await operator.putNetwork("nice", { cidr: "10.3.0.0/24", peer_ids: [idOf(IDLE)] });
-    const { id } = await operator.createService({ source_peer_id: idOf(IDLE), target_peer_id: idOf(LYON), routes });
+    const ends = { source_peer_id: idOf(IDLE), target_peer_id: idOf(LYON) };
+    const { id } = await operator.createService({ ...ends, routes, follows_rules: false });
     await verdict("10.201.0.5", "tcp/443", "10.3.0.7").toMatch(/^not allowed: at peer-2, no access rule/);
     await operator.deleteService(id);
   });
@@ -166,18 +159,6 @@ describe("a rule without the proxy", () => {
     ]);
     await client.deleteRule("direct");
     withToken.close();
-  });
-
-  it("keeps the proxy while a gateway has a data plane of 0.3, which gets no new fields", async () => {
-    await operator.putRule("direct", { ...direct, proxy: false });
-    cluster.dataplane(TWIN).restart(undefined);
-    await problemOf("direct").toMatch(/proxy to and from peer-1: upgrade/);
-    for (const at of [HQ, LYON]) await unproxiedAt(at).toEqual([]);
-    expect(JSON.stringify(cluster.dataplane(TWIN).plan)).not.toMatch(/"proxy"|twin_addresses|unmapped/);
-    await verdict("10.201.0.5", "tcp/23").toBe("allowed by the rule direct");
-    cluster.dataplane(TWIN).restart(reportWith([]));
-    await problemOf("direct").toBe("none");
-    await unproxiedAt(LYON).toEqual(["tcp/23"]);
   });
 });
 

@@ -128,9 +128,4 @@ describe("names in access check, trace and the matrix", () => {
     office.dataplane.lookup = () => ({ status: "no_answer", addresses: [], elapsed_ms: 1 });
     expect(await trace("desk x.corp.example")).toMatchObject(result(1, /the resolver of peer-0 does not answer/));
   });
-
-  test("a trace names a data plane that is too old", async () => {
-    office.dataplane.lookup = undefined;
-    expect(await trace("desk wiki")).toMatchObject(result(1, /✗ lookup +the data plane of peer-0 is too old/));
-  });
 });

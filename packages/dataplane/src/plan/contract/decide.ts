@@ -84,8 +84,10 @@ function atEntry(table: RouteTable, flow: Flow, host: HostFacts): Verdict {
   // A device's traffic within this site also matches a route to the internet, but must stay here.
   const mayLeave = !(hasDevice(table, flow) && table.isOwn(atThisSite(table, destination)));
   const mayUseService = !isMappedForDevice(table, flow);
+  // A rule for all networks also has this site's own mapped addresses, which are not on the internet.
+  const isOwnMapped = table.mapped.some((network) => isInCidr(network.seen, destination));
   const isUsable = ({ ports, destinationLength = 0 }: RouteKind): boolean =>
-    (ports === "all" ? mayUseService : mayLeave) && (own?.prefix ?? -1) < destinationLength;
+    (ports === "all" ? mayUseService : mayLeave && !isOwnMapped) && (own?.prefix ?? -1) < destinationLength;
   const { routes, rules } = table.lookUp("entry", flow, isUsable);
   const [first, ...others] = routes;
   if (first === undefined) return withinSite(table, flow, host) ?? missAtEntry(table, flow, own, host);

@@ -99,11 +99,16 @@ const networkAddress = (cidr: string): string => cidr.slice(0, cidr.indexOf("/")
 
 /**
  * The part of a rule that gives a packet the mark of its entry service. As in a routing table, a connected network
- * takes precedence over a service's route, unless the route is more specific.
+ * takes precedence over a service's route, unless the route is more specific. A route to the internet omits this site's
+ * mapped addresses.
  */
-export function entryLookup({ connectedNetworks }: Ruleset, map: MatchMap): string {
+export function entryLookup({ connectedNetworks, mapped }: Ruleset, map: MatchMap): string {
   const { family, destinationLength = 0 } = map;
-  const winning = connectedNetworks[family].filter((network) => Number(network.split("/")[1]) >= destinationLength);
+  const isToInternet = map.ports === "allowed" && destinationLength === 0;
+  const winning = [
+    ...connectedNetworks[family].filter((network) => Number(network.split("/")[1]) >= destinationLength),
+    ...mapped.flatMap(({ seen }) => (isToInternet && seen.family === family ? formatCidr(seen) : [])),
+  ];
   const except = winning.length === 0 ? "" : `${FAMILY[family].ip} daddr != { ${outermostOf(winning).join(", ")} } `;
   return `${except}meta mark set ${keyExpression(map)} map @${mapName("entry", map)}`;
 }

@@ -161,3 +161,10 @@ test("every code and cause in the table of refusals has a flow above", () => {
   );
   expect(Object.keys(CASES)).toEqual(expect.arrayContaining(names));
 });
+
+test("a route to the internet does not carry a packet to the site's own mapped addresses", () => {
+  const mapped = gatewayPlan({ ...LAN, as: "10.201.0.0/24" }, EVERYTHING);
+  const withInternet = { ...mapped, services: [leg(IN, "entry", undefined, ANYWHERE)] };
+  expect(atEntry(withInternet, "10.1.0.7", "192.0.2.9").type).toBe("carried");
+  expect(atEntry(withInternet, "10.1.0.7", "10.201.0.9").type).not.toBe("carried");
+});
