@@ -71,7 +71,7 @@ describe("the history of a cluster", () => {
     expect(changes).toMatchObject([
       { action: "deleted", by: made.client_id, before: { routes: [{ dest_cidr: "10.0.0.0/8" }] } },
       { summary: "changed service web: routes: +10.0.0.0/8", by_name: "founder" },
-      { summary: "created service web: source: peer-1, target: peer-2" },
+      { summary: "created service web: source: peer-1, target: peer-2, follows rules: true" },
     ]);
     expect((await changesAt(2)).map(({ id }) => id)).toEqual(changes.map(({ id }) => id));
     expect(new Set((await other.getHistory()).changes.map(({ type }) => type))).toEqual(new Set(["peer"]));

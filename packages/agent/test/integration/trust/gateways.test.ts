@@ -165,13 +165,23 @@ describe("a rule without the proxy", () => {
 it("the report and the metrics show the line's own loss, and the cost of its repair", async () => {
   const { client } = cluster.at(HQ);
   const link = async () => (await client.getReport()).links.find(({ peer_id }) => peer_id === idOf(LYON));
-  const repair = { peer_id: idOf(LYON), loss: 0.02, is_repairing: true, copy_bytes: 9_000, copy_bps: 64_000 };
+  let readings = 0;
+  const repair = {
+    peer_id: idOf(LYON),
+    is_repairing: true,
+    copy_bytes: 9_000,
+    copy_bps: 64_000,
+    get packets() {
+      readings += 1;
+      return { delivered: 98 * readings, lost: 2 * readings };
+    },
+  };
   cluster.dataplane(HQ).repairs = [repair];
   await expect.poll(link).toMatchObject({ loss: 0.02, repair_bps: 64_000 });
   const metrics = await client.getMetrics();
   expect(metrics).toContain(`arctic_peer_loss_ratio{peer_id="${idOf(LYON)}"} 0.02`);
   expect(metrics).toContain(`arctic_peer_repair_bytes_total{peer_id="${idOf(LYON)}"} 9000`);
-  cluster.dataplane(HQ).repairs = [{ ...repair, loss: 0, is_repairing: false }];
+  cluster.dataplane(HQ).repairs = [{ ...repair, is_repairing: false }];
   await expect.poll(link).not.toHaveProperty("repair_bps");
 });
 

@@ -44,9 +44,9 @@ async function configurationOf({ admin }: Company): Promise<Record<string, unkno
   const { peers } = await admin.json("peers list");
   const lists = await Promise.all(["networks", "access", "services"].map((topic) => admin.json(`${topic} list`)));
   const kept =
-    /^(\d*|name|cidr|as|peer_ids|groups|masquerade|from|to|ports|proxy|\w+_peer_id|routes|dest_cidr|bandwidth\w+|description|is_relay|dashboard)$/;
+    /^(\d*|name|cidr|as|peer_ids|groups|masquerade|from|to|ports|proxy|\w+_peer_id|routes|dest_cidr|bandwidth\w+|follows_rules|description|is_relay|dashboard)$/;
   const nameOf = (value: unknown) => peers.find(({ id }: { id: string }) => id === value)?.name ?? value;
-  const items = [...peers, ...lists.flatMap((list) => Object.values(list).flat())];
+  const items = [...peers, ...lists.flatMap(({ networks, rules, services }) => networks ?? rules ?? services)];
   const plain = JSON.parse(JSON.stringify(items, (key, value) => (kept.test(key) ? nameOf(value) : undefined)));
   return plain.sort((a: object, b: object) => JSON.stringify(a).localeCompare(JSON.stringify(b)));
 }

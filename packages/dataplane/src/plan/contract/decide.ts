@@ -177,7 +177,7 @@ function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host:
   if (near === undefined) return ignored(fault("destination_unknown", { destination }));
   const source = text(atOtherSites(table, flow.source));
   const service = near.service.name ?? near.service.serviceId;
-  return ignored(fault("source_not_routed", { source, destination, service, route: routeText(near.route) }));
+  return ignored(fault("source_not_routed", { source, destination, service, route: routeText(near.route, near.service) }));
 }
 
 function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, host: HostFacts): Verdict {
@@ -310,9 +310,10 @@ function ignored(found: Refusal): NotCarried {
 const ALLOWED_WITHIN_SITE: NotCarried = { ...ignored(fault("allowed_within_site")), isAllowed: true };
 const ANSWERED_BY_RESOLVER: NotCarried = { ...ignored(fault("answered_by_resolver")), isAllowed: true };
 
-/** Formats a route, such as `10.1.0.0/16 → 10.2.0.0/16`. */
-export const routeText = ({ source_cidr, dest_cidr }: PlanRoute): string =>
-  `${source_cidr ?? "any"} → ${dest_cidr ?? "any"}`;
+/** Formats a route, such as `10.1.0.0/16 → 10.2.0.0/16`. The rules choose the clients of a leg between networks. */
+export function routeText({ source_cidr = "any", dest_cidr = "any" }: PlanRoute, leg: Leg): string {
+  return joinsNetworks(leg) ? `to ${dest_cidr}` : `${source_cidr} → ${dest_cidr}`;
+}
 
 function portsOf({ protocol, port }: Traffic): string {
   const one = hasPorts(protocol) ? port : undefined;
