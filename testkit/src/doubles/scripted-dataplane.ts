@@ -70,7 +70,8 @@ export function startScriptedDataplane(path: string, report: GatewayReport | und
   ): object | undefined => {
     if (method === "identity") return IDENTITY;
     if (method === "apply") dataplane.plan = params.plan;
-    if (method === "apply" || method === "observe") return OBSERVATION;
+    if (method === "apply" || method === "observe")
+      return { ...OBSERVATION, peers: dataplane.repairs.map(({ peer_id }) => ({ peer_id, links_open: 1 })) };
     if (method === "repairs") return dataplane.report && dataplane.repairs;
     if (params?.private_key !== undefined) {
       dataplane.deviceKey = params.private_key;
