@@ -3,7 +3,7 @@ import { confirm } from "../host/prompt.ts";
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { say } from "../view/output.ts";
-import { cutsUnnamed, effectLines, effectsOf } from "./preview.ts";
+import { cutsUnnamed, effectLines, effectsOf, warnOfAbsentGateways } from "./preview.ts";
 
 interface PreviewOptions {
   /** A question that the command always asks, and that needs `--yes` without a terminal. */
@@ -31,6 +31,8 @@ export abstract class PolicyCommand extends ClusterCommand {
     };
     this.saidEffects = effects === undefined ? [] : effectLines(effects);
     for (const line of this.saidEffects) say(line);
+    // The commands for devices have a warning of their own.
+    if (effects?.closes.length && effects.locked_out.length === 0) await warnOfAbsentGateways(client);
     if (flags["dry-run"]) {
       this.print(flags, effects, () => "Nothing was changed.");
       return false;

@@ -30,6 +30,19 @@ export async function effectsOf(client: Client, changes: readonly PolicyChange[]
   return (await client.checkChanges(changes, { joining: [FUTURE_PEER] })).effects;
 }
 
+/**
+ * Warns of the gateways that keep access open until they get a change. Between two gateways, one is enough to refuse a
+ * connection, but a gateway alone decides between its devices and its own networks.
+ */
+export async function warnOfAbsentGateways(client: Client): Promise<void> {
+  const absent = (await client.allPeers().catch(() => [])).filter(({ is_down }) => is_down);
+  if (absent.length === 0) return;
+  const devices = await client.allDevices().catch(() => []);
+  for (const { id, name } of absent)
+    if (absent.length > 1 || devices.some(({ peer_id }) => peer_id === id))
+      say(oneLine(`Warning: the gateway ${name} is down, and enforces this change only when it receives it.`));
+}
+
 /** The effects of a single command. */
 export function effectLines(all: ChangeEffects): string[] {
   const linesOf = (verb: string, paths: readonly string[]) => [

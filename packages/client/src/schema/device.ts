@@ -72,7 +72,17 @@ const deviceTunnelSchema = z.object({
   /** For `AllowedIPs`. */
   routes: z.array(z.string()),
   /** The destinations that the rules allow the device to reach. Without `ports`, every protocol is allowed. */
-  reaches: z.array(z.object({ to: z.string(), ports: z.array(z.string()).optional() })),
+  reaches: z.array(
+    z.object({
+      /** A network or a device. With `service`: addresses. */
+      to: z.string(),
+      /** Present unless all hosts of the network are meant, such as `except 10.1.0.7/32`. */
+      part: z.string().optional(),
+      ports: z.array(z.string()).optional(),
+      /** Present if a service opens the addresses. */
+      service: z.string().optional(),
+    }),
+  ),
   dns: z.array(z.string()),
   search_domains: z.array(z.string()),
   mtu: z.int(),

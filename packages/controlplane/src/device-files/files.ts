@@ -5,10 +5,13 @@ import { type Device, deviceIpv6Address, endOfDevice, type Traffic } from "@arct
 import { formatCidr } from "@arctic/core/cidr";
 import { memoized } from "@arctic/core/internal/base";
 import { checkTraffic } from "../access-check/topology.ts";
+import { liveServices } from "../records/live-services.ts";
+import { namedIn, serviceTermsOf } from "../records/service-openings.ts";
 import type { RecordView } from "../records/view.ts";
 import { fileSourceOf } from "./file-source.ts";
-import { type FileSource, type FreshFile, freshFilesOf } from "./fresh-file.ts";
+import { type FreshFile, freshFilesOf } from "./fresh-file.ts";
 import { outdatedReasons, revisionOf } from "./outdated.ts";
+import { reachesOf } from "./reaches.ts";
 import { fileWarnings } from "./warnings.ts";
 
 /** Computes files for one request. Both methods return `undefined` if the device's gateway serves no devices. */
@@ -35,7 +38,8 @@ export function deviceFilesOf(peer: RecordView, range: string | undefined, now: 
   return {
     tunnelOf: (device) => {
       const file = freshFileOf(device);
-      return file && tunnelFrom(file, device, source);
+      const services = liveServices(peer).map((record) => serviceTermsOf(policy, record));
+      return file && { ...tunnelFrom(file, device), reaches: reachesOf(device.name, namedIn(policy), services) };
     },
     statusOf: (device) => {
       const file = endOfDevice(device) > now ? freshFileOf(device) : undefined;
@@ -53,8 +57,7 @@ export function deviceFilesOf(peer: RecordView, range: string | undefined, now: 
   };
 }
 
-function tunnelFrom(file: FreshFile, { name, address }: Device, { access }: FileSource): DeviceTunnel {
-  const connections = access.connections((from) => from.device === name);
+function tunnelFrom(file: FreshFile, { address }: Device): Omit<DeviceTunnel, "reaches"> {
   return {
     gateway_key: file.gateway.publicKey,
     endpoint: file.endpoint,
@@ -65,6 +68,5 @@ function tunnelFrom(file: FreshFile, { name, address }: Device, { access }: File
     dns: [...file.dns],
     search_domains: [...file.searchDomains],
     mtu: file.mtu,
-    reaches: connections.map(({ to, ports }) => ({ to, ports: ports && [...ports] })),
   };
 }

@@ -51,9 +51,12 @@ export function deviceFileName(name: string): string {
   return `${name.slice(0, 15).replace(/[._-]+$/, "")}.conf`;
 }
 
-/** Returns a sentence that says what the rules let a device reach. */
+/** Returns a sentence that says what the rules and the services let a device reach. */
 export function reachText({ name, tunnel }: DeviceWithTunnel): string {
-  const ways = tunnel?.reaches.map(({ to, ports }) => `${to} on ${ports?.join(",") ?? "all ports"}`) ?? [];
+  const ways = (tunnel?.reaches ?? []).map(
+    ({ to, part, ports, service }) =>
+      `${to}${part ? ` (${part})` : ""} on ${ports?.join(",") ?? "all ports"}${service ? `, by the service ${service}` : ""}`,
+  );
   if (ways.length === 0)
     return `No rule lets ${name} reach anything yet: arctic access allow --from ${name} --to NETWORK`;
   return `${name} may reach ${ways.slice(0, 10).join("; ")}${ways.length > 10 ? `, and ${ways.length - 10} more` : ""}.`;

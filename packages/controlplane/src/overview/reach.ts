@@ -252,17 +252,25 @@ function servedWays(services: readonly Service[], client: Member, server: Member
     if (device !== undefined && (route === undefined || !namesDevices(named, names))) return [];
     return [named.prefix > whole.prefix ? { part: named, isWhole: false } : { part: whole, isWhole: true }];
   };
+  const [ofClient, ofServer] = [client, server].map(({ cidr }) => parseCidr(cidr));
+  if (ofClient?.family !== ofServer?.family) return [];
+  // The internet is no named network for a service, and has only the public addresses.
+  const internet = ofServer?.prefix === 0 ? names.access.select(server.name).addresses : undefined;
+  const leadsThere = ({ part }: { part: Cidr }) => internet?.some((one) => overlaps(one, part)) ?? true;
   return services
-    .filter(({ target_peer_id, follows_rules }) => !follows_rules && server.peer_ids.includes(target_peer_id))
+    .filter(({ target_peer_id }) => server.peer_ids.includes(target_peer_id))
+    .filter(({ follows_rules }) => !follows_rules || internet !== undefined)
     .flatMap(({ name, routes }) =>
       routes.flatMap(({ source_cidr, dest_cidr }) =>
         within(client, source_cidr).flatMap((from) =>
-          within(server, dest_cidr).map((to) => ({
-            name,
-            from: from.part,
-            to: to.part,
-            isWhole: from.isWhole && to.isWhole,
-          })),
+          within(server, dest_cidr)
+            .filter(leadsThere)
+            .map((to) => ({
+              name,
+              from: from.part,
+              to: to.part,
+              isWhole: from.isWhole && to.isWhole,
+            })),
         ),
       ),
     );

@@ -95,7 +95,8 @@ function partsOf(end: Cidr, side: Side, service: ServiceTerms, states: readonly 
   const sitesByState = states.map((named) => {
     const hasDevices = namesDevices(end, named);
     const sites = named.access.networks.filter((site) => (hasDevices || site.device === undefined) && isPart(site));
-    return new Map(sites.map((site) => [formatCidr(site.addresses), site]));
+    // A network keeps its real addresses when it is mapped.
+    return new Map(sites.map((site) => [isAt(site, peer) ? site.cidr : formatCidr(site.addresses), site]));
   });
   const all = new Map(sitesByState.toReversed().flatMap((sites) => [...sites]));
   const parts = [...all].map(([cidr, site]): Part => {
@@ -103,7 +104,10 @@ function partsOf(end: Cidr, side: Side, service: ServiceTerms, states: readonly 
     const standingOf = (found: Site | undefined): Standing =>
       found === undefined ? absent : isGoverned(found, side, service) ? "governed" : "plain";
     return {
-      text: site.name === site.device ? site.name : `${site.name} (${isAround(site) ? formatCidr(end) : cidr})`,
+      text:
+        site.name === site.device
+          ? site.name
+          : `${site.name} (${isAround(site) ? formatCidr(end) : formatCidr(site.addresses)})`,
       standings: sitesByState.map((sites) => standingOf(sites.get(cidr))),
     };
   });

@@ -2,6 +2,7 @@ import type { PeerId } from "@arctic/core";
 import { Access, type Network, networksOfDevice, type Rule } from "@arctic/core/access";
 import { isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { expect, test } from "vitest";
+import { reachesOf } from "../../src/device-files/reaches.ts";
 import { serviceMatches } from "../../src/host-plan/service-matches.ts";
 import { openedBy, serviceDifference } from "../../src/plan/service-effects.ts";
 import { namedIn, type ServiceTerms } from "../../src/records/service-openings.ts";
@@ -80,4 +81,27 @@ test("deleting a network lists what a service then opens", () => {
   const opens = ["office (10.1.0.0/24) → lab (10.9.1.0/24): all ports, by the service wide"];
   expect(serviceDifference(before as never, after as never)).toEqual({ opens, closes: [] });
   expect(serviceDifference(after as never, before as never)).toEqual({ opens: [], closes: opens });
+});
+
+test("mapping a network opens nothing", () => {
+  const [before, after] = [LAB, { ...LAB, as: "10.204.1.0/24" }].map((lab) => ({
+    services: [service()],
+    named: named([OFFICE, lab]),
+  }));
+  expect(serviceDifference(before as never, after as never)).toEqual({ opens: [], closes: [] });
+});
+
+test("what a device reaches has the exceptions, the parts and the services, but no closed gateway", () => {
+  const host = { ...lan, name: "north-host", cidr: "10.214.0.1/32", peer_ids: [NORTH], own_address: true };
+  const rules = [
+    { name: "web", from: ["visitor"], to: ["all"], except: ["10.9.1.7/32"], ports: ["tcp/443"] },
+    { name: "shell", from: ["visitor"], to: ["10.1.0.5/32"], ports: ["tcp/22"] },
+  ];
+  const own = service({ routes: [{ source_cidr: "10.213.0.9/32", dest_cidr: "10.8.0.0/16" }] });
+  expect(reachesOf("visitor", named([OFFICE, LAB, host], rules), [own, service()])).toEqual([
+    { to: "office", ports: ["tcp/443"] },
+    { to: "lab", part: "except 10.9.1.7/32", ports: ["tcp/443"] },
+    { to: "office", part: "only 10.1.0.5/32", ports: ["tcp/22"] },
+    { to: "10.8.0.0/16", service: "wide" },
+  ]);
 });

@@ -14,6 +14,8 @@ import {
   type PortRange,
   without,
 } from "./match.ts";
+import { isOwnAddress } from "./networks.ts";
+import type { Site } from "./sites.ts";
 
 /** The access that a change opens and closes, one line for each pair of networks. */
 export interface AccessDifference {
@@ -42,9 +44,40 @@ export function accessDifference(
   const wasCaptured = capturesOf(before);
   const isCaptured = capturesOf(after);
   return {
-    opens: [...beyond(wasCaptured, isCaptured, limit), ...beyond(is, was, limit)].slice(0, limit),
-    closes: [...beyond(isCaptured, wasCaptured, limit), ...beyond(was, is, limit)].slice(0, limit),
+    opens: [
+      ...newlyUnfiltered(before, after),
+      ...beyond(wasCaptured, isCaptured, limit),
+      ...beyond(is, was, limit),
+    ].slice(0, limit),
+    closes: [
+      ...newlyUnfiltered(after, before),
+      ...beyond(isCaptured, wasCaptured, limit),
+      ...beyond(was, is, limit),
+    ].slice(0, limit),
   };
+}
+
+/** Returns lines for the LANs that have a gateway in common only in the second state. No rule applies between them. */
+function newlyUnfiltered(one: Access, other: Access): string[] {
+  const lansIn = ({ networks }: Access) =>
+    networks.filter((site) => !site.isInternet && site.device === undefined && !isOwnAddress(site));
+  const earlier = new Map(lansIn(one).map((lan) => [lan.name, lan]));
+  const lans = lansIn(other).flatMap((is) => {
+    const was = earlier.get(is.name);
+    return was === undefined ? [] : { was, is };
+  });
+  const share = (a: Site, b: Site) =>
+    a.addresses.family === b.addresses.family && a.peer_ids.some((peer) => b.peer_ids.includes(peer));
+  const textOf = ({ name, addresses }: Site) => `${name} (${formatCidr(addresses)})`;
+  const lineOf = (from: Site, to: Site) => `${textOf(from)} → ${textOf(to)}: all ports, unfiltered within one gateway`;
+  const lines = lans
+    .filter(({ was, is }) => was.peer_ids.join() !== is.peer_ids.join())
+    .flatMap((moved) =>
+      lans
+        .filter(({ was, is }) => is !== moved.is && share(is, moved.is) && !share(was, moved.was))
+        .flatMap(({ is }) => [lineOf(is, moved.is), lineOf(moved.is, is)]),
+    );
+  return [...new Set(lines)];
 }
 
 type Side = "from" | "to";
@@ -68,6 +101,8 @@ interface Standing {
 }
 
 const MAX_EXCEPTIONS = 4;
+/** A list is cut unjoined if it has this many times more lines than its limit. An exception splits an end into many. */
+const MOST_JOINED = 10;
 
 /** Returns display lines for the traffic that `grants` allow and `others` do not. */
 function beyond(grants: readonly Grant[], others: readonly Grant[], limit: number): string[] {
@@ -77,7 +112,7 @@ function beyond(grants: readonly Grant[], others: readonly Grant[], limit: numbe
   const lineByEnds = new Map<string, Line>();
   for (const grant of grants.filter(({ isImplied }) => !isImplied))
     for (const [client, server] of changedPairs(grant, otherById.get(grant.id), clientOf, serverOf)) {
-      if (lineByEnds.size >= limit) return [...lineByEnds.values()].map(lineText);
+      if (lineByEnds.size >= limit * MOST_JOINED) return [...lineByEnds.values()].slice(0, limit).map(lineText);
       const line = { from: shown(client.end), to: shown(server.end) };
       const ends = `${line.from.text} → ${line.to.text}`;
       const ports = lineByEnds.has(ends) ? "" : changeText(client, server);

@@ -25,8 +25,10 @@ export function remainderOf(whole: Selection, holesIn: Holes, selector: string):
   const exact = exactPartsOf(whole);
   const holes = exact.flatMap(({ network, cidr }) => holesIn(network).filter((hole) => overlaps(hole, cidr)));
   if (holes.length === 0) return whole;
-  const remainder = (parts: readonly Part[]): Part[] =>
-    parts.flatMap(({ network, cidr }) => without(cidr, holesIn(network)).map((rest) => ({ network, cidr: rest })));
+  // The internet's part is all addresses, but a private hole must not split it.
+  const touching = new Set(holes);
+  const remainder = (parts: readonly Part[], holesOfPart = holesIn): Part[] =>
+    parts.flatMap(({ network, cidr }) => without(cidr, holesOfPart(network)).map((rest) => ({ network, cidr: rest })));
   const kept = remainder(exact);
   if (kept.length === 0) return { selector, networks: [], addresses: [], cut: { whole, holes, parts: [] } };
   return {
@@ -34,7 +36,11 @@ export function remainderOf(whole: Selection, holesIn: Holes, selector: string):
     selector,
     networks: [...new Set(kept.map(({ network }) => network))],
     addresses: kept.map(({ cidr }) => cidr),
-    cut: { whole, holes, parts: remainder(partsOf(whole)) },
+    cut: {
+      whole,
+      holes,
+      parts: remainder(partsOf(whole), (network) => holesIn(network).filter((one) => touching.has(one))),
+    },
   };
 }
 

@@ -48,7 +48,7 @@ test.each([
 ])("%s", (_, source, destination, expected) => {
   const verdict = verdictOf(PLAN, source, destination, CONNECTED);
   if (verdict.type !== "carried") throw new Error(verdict.reason);
-  expect(`${verdict.legs[0].name}: ${verdict.route && routeText(verdict.route)}`).toBe(expected);
+  expect(`${verdict.legs[0].name}: ${verdict.route && routeText(verdict.route, verdict.legs[0])}`).toBe(expected);
 });
 
 test.each([

@@ -59,7 +59,12 @@ export const serviceHandlers: Pick<
   updateService: (call) =>
     onOwner(call, (peer, body) => {
       if (call.body.target_peer_id !== undefined) requireTarget(peer, call.body.target_peer_id);
-      return serviceFrom(peer, writeService(call, call.params.service_id, merged(body, call.body)));
+      const record = writeService(call, call.params.service_id, merged(body, call.body));
+      // The approval changes only after this reply.
+      const terms = serviceTermsOf(peer.policy, record);
+      const { follows_rules = terms.follows_rules } = call.body;
+      const opens = openedBy({ ...terms, follows_rules }, namedIn(peer.policy));
+      return { ...serviceFrom(peer, record), follows_rules, opens };
     }),
   deleteService: (call) => {
     const peer = call.peer();

@@ -84,3 +84,19 @@ test("the overview and the matrix leave out what a login may not read", async ()
   expect(await office.founder.ok("access matrix")).toMatch(/^hq +lab +all ports +old/m);
   expect(await withoutServices.ok("access matrix")).not.toMatch(/^hq +lab/m);
 });
+
+test("each change of a service says what it opens or closes, and access list shows the rest", async () => {
+  const said = async (line: string) => {
+    const { code, stdout, stderr } = await office.founder.run(line);
+    expect(code, stderr).toBe(0);
+    return stdout + stderr;
+  };
+  const path = /hq \(.*\) → lab \(10\.2\.0\.0\/25\): all ports, by the service slow/.source;
+  const creation = "services create --name slow --source-peer peer-0 --target-peer peer-1 --dest-cidr 10.2.0.0/25";
+  expect(await said(`${creation} --no-follow-rules --dry-run`)).toMatch(new RegExp(`This opens ${path}`));
+  expect(await said("access list")).not.toContain("slow");
+  expect(await said(creation)).not.toMatch(new RegExp(path));
+  expect(await said("services update slow --no-follow-rules")).toMatch(new RegExp(`This opens ${path}`));
+  expect(await said("access list")).toMatch(new RegExp(path));
+  expect(await said("services delete slow --yes")).toMatch(new RegExp(`This closes ${path}`));
+});
