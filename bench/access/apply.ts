@@ -5,6 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { createDeviceKeys } from "@arctic/client/internal";
+import { PLAN_LEVEL } from "@arctic/dataplane/internal/plan";
 import { createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { reportWith, startScriptedDataplane } from "@arctic/testkit/doubles/scripted-dataplane.ts";
 import { started, stopped } from "../agent/built.ts";
@@ -61,7 +62,10 @@ async function costOf(command: string, textFor: (port: number) => string, ...lat
   const directory = mkdtempSync(join(tmpdir(), "arctic-bench-apply-"));
   const at = (name: string) => join(directory, name);
   const authority = createAuthority();
-  const dataplane = startScriptedDataplane(at("dataplane.sock"), { ...reportWith(["10.1.0.1/16"]), plan_level: 1 });
+  const dataplane = startScriptedDataplane(at("dataplane.sock"), {
+    ...reportWith(["10.1.0.1/16"]),
+    plan_level: PLAN_LEVEL,
+  });
   dataplane.devicePort = 51_830;
   const agent = await started(at("agent"), authority.rootsPath, { ARCTIC_DATAPLANE_SOCKET: at("dataplane.sock") });
   const env = { PATH: process.env.PATH, ARCTIC_CONFIG: at("config.yaml"), XDG_CACHE_HOME: at("cache") };
