@@ -177,7 +177,9 @@ function missAtEntry(table: RouteTable, flow: Flow, own: Cidr | undefined, host:
   if (near === undefined) return ignored(fault("destination_unknown", { destination }));
   const source = text(atOtherSites(table, flow.source));
   const service = near.service.name ?? near.service.serviceId;
-  return ignored(fault("source_not_routed", { source, destination, service, route: routeText(near.route, near.service) }));
+  return ignored(
+    fault("source_not_routed", { source, destination, service, route: routeText(near.route, near.service) }),
+  );
 }
 
 function atExit(table: RouteTable, flow: Flow, from: NonNullable<Flow["from"]>, host: HostFacts): Verdict {

@@ -214,7 +214,7 @@ function rulesetFrom(
         : undefined,
     ruleMarks: marksWhere(joinsNetworks),
     limitedServices: [...liveEntries, ...carriedExits].flatMap(({ service: { service_id, role, is_limited }, mark }) =>
-      is_limited ? { mark, role, matches: table.matchesFor(service_id) } : [],
+      is_limited ? { serviceId: service_id, mark, role, matches: table.matchesFor(service_id) } : [],
     ),
     mapped: config.hasInnerNamespace ? table.mapped : [],
     mappingMarks: marksWhere((leg) => table.mappingLegs.has(leg)),

@@ -41,6 +41,7 @@ export interface Ruleset {
   readonly ruleMarks: readonly number[];
   /** The services that carry only some of the connections that they take. */
   readonly limitedServices: readonly {
+    readonly serviceId: string;
     readonly mark: number;
     readonly role: "entry" | "exit";
     readonly matches: readonly AllowedMatch[];

@@ -11,7 +11,7 @@ type Limited = Ruleset["limitedServices"][number];
 
 type Toward = "server" | "client";
 
-const chainOf = ({ mark }: Limited, toward: Toward): string => `limits_${mark.toString(16)}_to_${toward}`;
+const chainOf = ({ serviceId }: Limited, toward: Toward): string => `${serviceId}_to_${toward}`;
 
 /** The rule that checks a packet whose service is known: from its mark if it enters, and otherwise from its flow. */
 export function checkService({ limitedServices }: Ruleset, role: Limited["role"], toward: Toward = "server"): string[] {
