@@ -92,7 +92,8 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
   const leg = verdict.type === "carried" ? verdict.legs[0] : verdict.leg;
   const service = plan.services.find(({ service_id }) => service_id === leg?.serviceId);
   if (service !== undefined && (named === undefined || named === service)) {
-    const route = verdict.type === "carried" && verdict.route ? ` by its route ${routeText(verdict.route, verdict.legs[0])}` : "";
+    const route =
+      verdict.type === "carried" && verdict.route ? ` by its route ${routeText(verdict.route, verdict.legs[0])}` : "";
     const isTested = verdict.type === "carried" && joinsNetworks(verdict.legs[0]) && isOnlyGatewayOf(source, table);
     const [hops, bypass] = await Promise.all([
       verdict.type === "carried"
