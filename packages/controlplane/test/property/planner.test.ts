@@ -43,6 +43,18 @@ function connectionsIn({ networks, rules }: Lists): string[] {
   return [...found].sort();
 }
 
+/** The pairs of networks that both policies have, and that share a gateway only in the first. */
+function unfilteredOnlyIn(own: Lists, other: Lists): string[] {
+  const gatewayIn = (lists: Lists, name: string) => lists.networks.find((one) => one.name === name)?.peer_ids[0];
+  const kept = own.networks.filter(({ name }) => gatewayIn(other, name) !== undefined);
+  return kept.flatMap((client) =>
+    kept
+      .filter(({ name }) => gatewayIn(own, name) === gatewayIn(own, client.name))
+      .filter(({ name }) => gatewayIn(other, name) !== gatewayIn(other, client.name))
+      .map((server) => `${client.name} (${client.cidr}) → ${server.name} (${server.cidr}): unfiltered`),
+  );
+}
+
 const stateFrom = (lists: Lists): State => ({ subjects: subjectsIn(lists) });
 const contentOf = ({ subjects }: State) => Object.fromEntries(subjects.map((one) => [titleOf(one), one.settings]));
 
@@ -59,14 +71,19 @@ test("the effects list exactly the connections that open and close", () => {
   const byPort = (lines: readonly string[]) =>
     lines.flatMap((line) => {
       const [ends, ports = ""] = line.split(": ");
+      if (ports === "all ports, unfiltered within one gateway") return `${ends}: unfiltered`;
       return ports.split(",").map((port) => `${ends}: ${port}`);
     });
   const property = fc.property(change, ({ before, after }) => {
     const { opens, closes } = effects(stateFrom(before), stateFrom(after), { now: 0 });
     const was = connectionsIn(before);
     const is = connectionsIn(after);
-    expect(byPort(opens).sort()).toEqual(is.filter((one) => !was.includes(one)));
-    expect(byPort(closes).sort()).toEqual(was.filter((one) => !is.includes(one)));
+    expect(byPort(opens).sort()).toEqual(
+      [...is.filter((one) => !was.includes(one)), ...unfilteredOnlyIn(after, before)].sort(),
+    );
+    expect(byPort(closes).sort()).toEqual(
+      [...was.filter((one) => !is.includes(one)), ...unfilteredOnlyIn(before, after)].sort(),
+    );
   });
   fc.assert(property, { seed: 1, numRuns: 500 });
 });
