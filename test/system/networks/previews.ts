@@ -113,12 +113,14 @@ function wrongClaimAbout(
     const isOfUplink = (text: string | undefined) => text?.includes(UPLINK) === true && !hasNat(setup, from);
     if (closed !== undefined && !isOfUplink(closed) && !possible.includes(true))
       return `${probe.name} did not work, but ${line} closes ${closed}`;
-    if (opened !== undefined && closed === undefined && !possible.includes(false))
+    // A LAN that gets other addresses closes at the old ones, and so does its gateway.
+    const closesLan = isImplied && lan !== undefined && about(closes, [lan.name]) !== undefined;
+    if (opened !== undefined && closed === undefined && !closesLan && !possible.includes(false))
       return `${probe.name} worked already, but ${line} opens ${opened}`;
     if (opened !== undefined || closed !== undefined)
       possible = isOfUplink(opened) ? [true, false] : [opened !== undefined];
     if (isImplied && lan && about(opens, [lan.name])) possible.push(true);
-    if (isImplied && lan && about(closes, [lan.name])) possible.push(false);
+    if (closesLan) possible.push(false);
   }
   if (possible.includes(is)) return undefined;
   const said = previews.map(({ line }) => line).join("; ");
