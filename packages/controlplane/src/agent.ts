@@ -33,7 +33,7 @@ export { SCOPE_BY_TYPE, serviceSubjectsOf, subjectsOf } from "./history/subjects
 export { legNameInto, networkEntries, serviceIdsInto } from "./host-plan/network-legs.ts";
 export { gatewaysIn, isApproved, planFromRegistry } from "./host-plan/plan-from-registry.ts";
 export { addressSeenFrom, hasNames, nameRecordsOf, needsResolvers } from "./host-plan/plan-resolver.ts";
-export { openedBy } from "./plan/service-effects.ts";
+export { serviceEffects } from "./plan/service-effects.ts";
 export { clientNames } from "./records/client-names.ts";
 export {
   type AnnouncedKeys,
@@ -57,7 +57,7 @@ export { type HostPort, hostPortText, type LinkEnd, parseHostPort } from "./reco
 export { bodyOf, heldServices, liveServices, type ServiceRecord } from "./records/live-services.ts";
 export { servesDashboard } from "./records/peer-fields.ts";
 export { plannedPolicyOf, policyOf } from "./records/policy-cache.ts";
-export { namedIn, serviceTermsOf } from "./records/service-openings.ts";
+export { serviceTermsOf } from "./records/service-openings.ts";
 export { endOfSharedTicket, isSharedTicket, openSharedTickets } from "./records/shared-ticket.ts";
 export type { ServiceEnd } from "./records/state-report.ts";
 export {

@@ -84,7 +84,8 @@ export {
   gatewaySelector,
 } from "./access/names.ts";
 export { isMappable, isOwnAddress, type Network } from "./access/networks.ts";
-export { faultsOfRule, obstaclesTo } from "./access/obstacles.ts";
+export { faultsOfRule, obstacleTexts } from "./access/obstacles.ts";
+export { ownSourceOf } from "./access/own-source.ts";
 export { type Authored, Policy, type PolicySource } from "./access/policy.ts";
 export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
 export { type Rule, withNames } from "./access/rules.ts";

@@ -132,6 +132,12 @@ export const FAULTS: readonly SeededFault[] = [
     ["peers delete x --yes"],
   ),
   mistake(
+    "a service leads a rule's connections to a third gateway",
+    "rule_diverted x",
+    [`${RULE} --from a --to c`, `${SERVICE} 10.71.2.0/24 --name x`],
+    ["services delete x --yes", NO_RULE],
+  ),
+  mistake(
     "a rule whose group is empty",
     "",
     ["networks update c --group branches,g", `${RULE} --from g --to a`, "networks update c --group branches"],

@@ -40,6 +40,7 @@ export function sampleService(name: string, more: Partial<Service> = {}): Servic
     fully_transparent: false,
     follows_rules: true,
     opens: [],
+    closes: [],
     bandwidth_limit_mbps: 0,
     routes: [{ route_id: 1, priority: 0, dest_cidr: "10.9.0.0/16" }],
     created_at: "2026-01-01T00:00:00.000Z",

@@ -56,9 +56,13 @@ export function effectLines(all: ChangeEffects): string[] {
 
 /** Says what a change of a service opens and closes, and returns that. An absent service opens nothing. */
 export function sayServiceEffects(before: Opening | undefined, after: Opening | undefined): ChangeEffects {
-  const onlyIn = (own: Opening | undefined, other: Opening | undefined) =>
-    own?.opens.filter((line) => !other?.opens.includes(line)) ?? [];
-  const effects = { ...NO_EFFECTS, opens: onlyIn(after, before), closes: onlyIn(before, after) };
+  const onlyIn = (field: keyof Opening, own: Opening | undefined, other: Opening | undefined) =>
+    own?.[field].filter((line) => !other?.[field].includes(line)) ?? [];
+  const effects = {
+    ...NO_EFFECTS,
+    opens: [...onlyIn("opens", after, before), ...onlyIn("closes", before, after)],
+    closes: [...onlyIn("opens", before, after), ...onlyIn("closes", after, before)],
+  };
   for (const line of effectLines(effects)) say(line);
   return effects;
 }
@@ -74,7 +78,7 @@ export async function sayRouteEffects(client: Client, service: Service, routes: 
   sayServiceEffects(service, after);
 }
 
-type Opening = Pick<Service, "opens">;
+type Opening = Pick<Service, "opens" | "closes">;
 
 /** The effects below the numbered steps of a plan. */
 export function planEffectLines(all: ChangeEffects): string[] {

@@ -76,6 +76,8 @@ const serviceSchema = z.object({
   follows_rules: z.boolean().default(false),
   /** What the service opens beyond the rules, one line for each pair of networks. */
   opens: z.array(z.string()).default([]),
+  /** The connections of rules that end, because the service leads them to a gateway that does not have their server. */
+  closes: z.array(z.string()).default([]),
   /** The limit for each direction. 0 means no limit. */
   bandwidth_limit_mbps: z.int().min(0),
   routes: z.array(routeSchema),
@@ -188,9 +190,9 @@ export const serviceOperations = {
     path: "/v1/services/check",
     access: "services.write",
     license: "exempt",
-    summary: "What a new service would open beyond the rules; changes nothing",
+    summary: "What a new service would open and close; changes nothing",
     body: createServiceSchema,
-    reply: serviceSchema.pick({ opens: true }),
+    reply: serviceSchema.pick({ opens: true, closes: true }),
   },
   updateService: {
     ...base,

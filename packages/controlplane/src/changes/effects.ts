@@ -13,9 +13,8 @@ import { gatewaysIn } from "../host-plan/plan-from-registry.ts";
 import { stepsOfChanges } from "../plan/change-steps.ts";
 import { effects } from "../plan/effects.ts";
 import type { Step } from "../plan/planner.ts";
-import { liveServices } from "../records/live-services.ts";
 import { listsOf } from "../records/policy-cache.ts";
-import { serviceTermsOf } from "../records/service-openings.ts";
+import { liveTerms } from "../records/service-openings.ts";
 import type { RecordView } from "../records/view.ts";
 import { accessIn, connectable } from "../resources/access.ts";
 import { delegationFrom } from "../resources/delegation.ts";
@@ -48,7 +47,7 @@ export function stepsOfPlan(present: State, planned: readonly Planned[]): Step[]
 
 export function effectsAt(peer: RecordView, before: State, after: State, now: number): ChangeEffects {
   const enrolledIn = memoized((state: State) => enrolledDevicesIn(peer, state, now));
-  const services = liveServices(peer).map((record) => serviceTermsOf(peer.policy, record));
+  const services = liveTerms(peer);
   const all = effects(before, after, {
     now,
     limit: MAX_EFFECTS + 1,

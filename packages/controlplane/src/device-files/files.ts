@@ -5,8 +5,7 @@ import { type Device, deviceIpv6Address, endOfDevice, type Traffic } from "@arct
 import { formatCidr } from "@arctic/core/cidr";
 import { memoized } from "@arctic/core/internal/base";
 import { checkTraffic } from "../access-check/topology.ts";
-import { liveServices } from "../records/live-services.ts";
-import { namedIn, serviceTermsOf } from "../records/service-openings.ts";
+import { liveTerms, namedIn } from "../records/service-openings.ts";
 import type { RecordView } from "../records/view.ts";
 import { fileSourceOf } from "./file-source.ts";
 import { type FreshFile, freshFilesOf } from "./fresh-file.ts";
@@ -38,7 +37,7 @@ export function deviceFilesOf(peer: RecordView, range: string | undefined, now: 
   return {
     tunnelOf: (device) => {
       const file = freshFileOf(device);
-      const services = liveServices(peer).map((record) => serviceTermsOf(policy, record));
+      const services = liveTerms(peer);
       return file && { ...tunnelFrom(file, device), reaches: reachesOf(device.name, namedIn(policy), services) };
     },
     statusOf: (device) => {

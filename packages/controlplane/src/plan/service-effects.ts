@@ -2,17 +2,21 @@
 
 import { type AccessDifference, contains, overlaps, type Site } from "@arctic/core/access";
 import { type Cidr, formatCidr } from "@arctic/core/cidr";
+import { diversionsBy } from "../records/service-diversions.ts";
 import {
   formsOf,
   isAt,
   isGoverned,
+  liveTerms,
   type Named,
+  namedIn,
   namesDevices,
   peerAt,
   type ServiceTerms,
   type Side,
   waysOf,
 } from "../records/service-openings.ts";
+import type { RecordView } from "../records/view.ts";
 
 /** The most lines that describe one service. */
 const MOST_LINES = 100;
@@ -24,7 +28,22 @@ export function openedBy(service: ServiceTerms, named: Named): string[] {
   return [...lines.slice(0, MOST_LINES), `further networks and devices: all ports, by the service ${service.name}`];
 }
 
-/** Compares what the services open in two states. */
+/** Returns lines for the connections of rules that a service ends. */
+function closedBy(service: ServiceTerms, { services, named }: Served): string[] {
+  const lines = diversionsBy(service, services, named.access).map(
+    ({ rule, from, to }) =>
+      `${from.name} → ${to.name}: what the rule ${rule.name} allows on the routes of the service ${service.name}, whose target is not a gateway of ${to.name}`,
+  );
+  return lines.slice(0, MOST_LINES);
+}
+
+/** Returns what a service, stored or planned, opens beyond the cluster's rules, and what it closes of them. */
+export function serviceEffects(peer: RecordView, service: ServiceTerms): Record<"opens" | "closes", string[]> {
+  const named = namedIn(peer.policy);
+  return { opens: openedBy(service, named), closes: closedBy(service, { services: liveTerms(peer), named }) };
+}
+
+/** Compares what the services open and close in two states. */
 export function serviceDifference(before: Served, after: Served, limit = Number.POSITIVE_INFINITY): AccessDifference {
   const onlyIn = (own: Served, other: Served): string[] => {
     const othersByName = Map.groupBy(other.services, ({ name }) => name);
@@ -36,7 +55,15 @@ export function serviceDifference(before: Served, after: Served, limit = Number.
       return openedBy(service, own.named).filter((line) => !kept.has(line));
     });
   };
-  return { opens: onlyIn(after, before), closes: onlyIn(before, after) };
+  const closedIn = (state: Served) => state.services.flatMap((service) => closedBy(service, state));
+  const wasClosed = closedIn(before);
+  const isClosed = closedIn(after);
+  // If a connection's rule has gone too, the connection does not open.
+  const stillRuled = closedIn({ ...before, named: after.named }).filter((line) => wasClosed.includes(line));
+  return {
+    opens: [...onlyIn(after, before), ...stillRuled.filter((line) => !isClosed.includes(line))],
+    closes: [...onlyIn(before, after), ...isClosed.filter((line) => !wasClosed.includes(line))],
+  };
 }
 
 interface Served {

@@ -148,6 +148,7 @@ const ROWS = {
   rule_network_unusable: warning(ofRule),
   rule_target_hidden: warning(ofRule),
   rule_gateway_closed: warning(ofRule),
+  rule_diverted: warning(ofRule),
   rule_ipv6_bypass: warning(ofRule),
   server_unusable: warning(ofServer),
   domain_unusable: failing(ofDomain),

@@ -21,6 +21,7 @@ const SENTENCE_IS_DETAIL: ReadonlySet<string> = new Set<FaultCode>([
   "rule_matches_nothing",
   "rule_network_unusable",
   "rule_target_hidden",
+  "rule_diverted",
   "rule_ipv6_bypass",
 ]);
 

@@ -9,6 +9,8 @@ import type { LiveRecord, ServiceBody } from "@arctic/core";
 import { type Access, atItsSite, contains, overlaps, type Policy, type Site, usualRange } from "@arctic/core/access";
 import { type Cidr, formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
 import { without } from "@arctic/core/match";
+import { liveServices } from "./live-services.ts";
+import type { RecordView } from "./view.ts";
 
 /** The settings of a service that decide what it opens. */
 export interface ServiceTerms {
@@ -49,6 +51,19 @@ export function serviceTermsOf(policy: Pick<Policy, "approvalOf">, record: LiveR
     requires_interface,
     routes,
   };
+}
+
+const termsByPolicy = new WeakMap<Policy, { readonly hashes: object; readonly terms: ServiceTerms[] }>();
+
+/** Returns the terms of all live services. The array stays the same until the policy or a record changes. */
+export function liveTerms(peer: RecordView): readonly ServiceTerms[] {
+  const { policy } = peer;
+  const { hashes } = peer.node.registry;
+  const known = termsByPolicy.get(policy);
+  if (known?.hashes === hashes) return known.terms;
+  const terms = liveServices(peer).map((record) => serviceTermsOf(policy, record));
+  termsByPolicy.set(policy, { hashes, terms });
+  return terms;
 }
 
 const namedByAccess = new WeakMap<Access, Named>();

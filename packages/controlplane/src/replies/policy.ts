@@ -13,7 +13,7 @@ import {
   type Gateways,
   type NamedServer,
   networksOfDevice,
-  obstaclesTo,
+  obstacleTexts,
   type Person,
   type Policy,
   type Rule as RuleValue,
@@ -30,6 +30,7 @@ import { clientNames } from "../records/client-names.ts";
 import { announcedKeysOf } from "../records/device-service.ts";
 import { gatewaysWithoutKey, isMember } from "../records/failover-state.ts";
 import { withDetail } from "../records/fault-detail.ts";
+import { diversionsOf } from "../records/service-diversions.ts";
 import type { RecordView } from "../records/view.ts";
 
 /** A list of rules or domains has to fit into a relayed response. */
@@ -47,13 +48,16 @@ export interface RuleScene {
 export function ruleFrom({ peer, gateways, invited, now }: RuleScene, rule: RuleValue & Authored): Rule {
   const { access } = peer.policy;
   const is_expired = rule.expires_at === undefined ? undefined : endOfRule(rule) <= now;
-  const found = is_expired ? [] : faultsOfRule(rule, access, gateways);
+  const diverted = diversionsOf(peer, rule.name).map(({ service, from, to }) =>
+    fault("rule_diverted", { service, from: from.name, to: to.name }),
+  );
+  const found = is_expired ? [] : [...faultsOfRule(rule, access, gateways), ...diverted];
   const isInvited = (name: string) => access.select(name).networks[0]?.peer_ids.every((id) => invited.has(id));
   const faults = found
     .filter(({ facts }) => facts.network === undefined || !isInvited(facts.network))
     .slice(0, MAX_FAULTS)
     .map(withDetail);
-  const problem = found.length === 0 ? undefined : obstaclesTo(rule, access, gateways).join("; ");
+  const problem = found.length === 0 ? undefined : obstacleTexts(found).join("; ");
   return { ...(rule as Rule), is_expired, etag: etagFor(peer.policy, rule), ...(problem && { problem }), faults };
 }
 

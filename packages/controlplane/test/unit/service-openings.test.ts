@@ -105,3 +105,24 @@ test("what a device reaches has the exceptions, the parts and the services, but 
     { to: "10.8.0.0/16", service: "wide" },
   ]);
 });
+
+test("a service that leads a rule's connections to a third gateway closes them, unless another carries them on", () => {
+  const SOUTH = "peer_01BX5ZZKBKACTAV9WEVGEMMVS0" as PeerId;
+  const shop: Network = { ...lan, name: "shop", cidr: "10.3.0.0/24", peer_ids: [SOUTH] };
+  const names = named([OFFICE, LAB, shop], [{ name: "till", from: ["office"], to: ["shop"] }]);
+  const added = (...services: ServiceTerms[]) =>
+    serviceDifference({ services: [], named: names }, { services, named: names });
+  const stray = service({ routes: [{ source_cidr: "10.1.0.0/24" }] });
+  const line = expect.stringMatching(/^office → shop: what the rule till allows/);
+  expect(added(stray).closes).toEqual([line]);
+  expect(serviceDifference({ services: [stray], named: names }, { services: [], named: names }).opens).toEqual([line]);
+  expect(added(service({ routes: [{ dest_cidr: "10.3.0.0/25" }] })).closes).toEqual([line]);
+  expect(added(service({ routes: [{ dest_cidr: "10.0.0.0/8" }] })).closes).toEqual([]);
+  const onward = service({
+    name: "on",
+    source_peer_id: NORTH,
+    target_peer_id: SOUTH,
+    routes: [{ dest_cidr: "10.3.0.0/24" }],
+  });
+  expect(added(stray, onward).closes).toEqual([]);
+});

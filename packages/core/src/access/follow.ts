@@ -8,6 +8,8 @@ import { type Access, isCarried, NOT_PUBLIC } from "./access.ts";
 import { type Gateways, whyNotCarried } from "./gateways.ts";
 import { ruleClosingUplink } from "./internet-ipv6.ts";
 import type { Traffic } from "./match.ts";
+import { atItsSite } from "./matches-at-gateway.ts";
+import { ownSourceOf } from "./own-source.ts";
 import type { Site } from "./sites.ts";
 
 /** A path from one host to another, for a service or into a network. */
@@ -78,6 +80,13 @@ export interface Followed {
 
 /** Follows a connection through the cluster. `traffic` has the addresses as other sites see them. Pure. */
 export function followConnection(traffic: Traffic, topology: Topology): Followed {
+  const source = ownSourceOf(traffic, topology.access);
+  const followed = followSent({ ...traffic, source }, topology);
+  if (source === traffic.source) return followed;
+  return { ...followed, reason: `${followed.reason}; that gateway's programs connect from ${formatAddress(source)}` };
+}
+
+function followSent(traffic: Traffic, topology: Topology): Followed {
   const { from, to, rules: allowing } = topology.access.check(traffic);
   const lan = from?.isInternet ? undefined : from;
   const outcomes = entriesFor(traffic, lan, topology).map((entry) =>
@@ -215,6 +224,13 @@ function verdictOutside(
     ({ is_allowed: true, is_unfiltered: true, reason: `not filtered by Arctic: ${why}` }) as const;
   const byHost = "whose own routes and firewall decide";
   if (to !== undefined && !to.isInternet) {
+    const isNamedHere = (own: Site) =>
+      own.peer_ids.includes(entry) && isInCidr(atItsSite(own.addresses, own), traffic.destination);
+    // No gateway can tell a second interface in that network from an unnamed LAN with the same addresses.
+    if (code === "destination_connected" && !to.peer_ids.includes(entry) && !access.networks.some(isNamedHere))
+      return unfiltered(
+        `${destination} is connected to ${gateway}, ${byHost}. If that LAN is not ${to.name}, the connection never reaches ${to.name}: arctic networks update ${to.name} --as CIDR`,
+      );
     if (to.device !== lan.device || !to.peer_ids.includes(entry)) return undefined;
     const real = formatAddress(hopAt(entry).atItsSite(traffic.destination));
     const where =

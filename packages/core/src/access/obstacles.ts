@@ -38,9 +38,9 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
   return [...new Map(faults.map((one) => [faultKey(one), one])).values()];
 }
 
-/** Returns the first few results of {@link faultsOfRule} as sentences. */
-export function obstaclesTo(given: Rule, access: Access, gateways: Gateways): string[] {
-  const texts = faultsOfRule(given, access, gateways).map(faultText);
+/** Returns the first few faults as sentences. */
+export function obstacleTexts(faults: readonly Fault[]): string[] {
+  const texts = faults.map(faultText);
   return texts.length > MAX_LISTED ? [...texts.slice(0, MAX_LISTED), `and ${texts.length - MAX_LISTED} more`] : texts;
 }
 

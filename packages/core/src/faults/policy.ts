@@ -164,6 +164,8 @@ export const POLICY_FAULTS = {
   },
   rule_target_hidden: ({ from, to, cidr }: Facts<"from" | "to" | "cidr">) =>
     `it cannot connect ${from} to ${to}, because ${cidr} is also used at the clients' own site: map ${to} too, with arctic networks update ${to} --as CIDR`,
+  rule_diverted: ({ from, to, service }: Facts<"from" | "to" | "service">) =>
+    `the service ${service} leads connections from ${from} to a peer that is not a gateway of ${to}, where they end: change its routes or its target, or run arctic services delete ${service}`,
   rule_ipv6_bypass: ({ from, prefix, to }: Facts<"from" | "prefix" | "to">) =>
     `the IPv6 traffic of ${from} (${prefix}) bypasses ${to}, because it goes to the LAN's router and not to the gateway: block it at that router`,
 } satisfies FaultTable;

@@ -19,7 +19,7 @@ import {
   resolverVerdict,
 } from "@arctic/controlplane/agent";
 import { type PeerId, parseAddress } from "@arctic/core";
-import { PROTOCOLS } from "@arctic/core/access";
+import { ownSourceOf, PROTOCOLS } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
 import { faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -46,7 +46,8 @@ export const traceHandlers: Pick<Handlers, "trace"> = {
     const [destination] = ends;
     const source = clientAmong(peer, sources, destination);
     if (destination === undefined) return reply({ source: source?.address, lookup, hops: [UNTRACED_HOP] });
-    const request = { ...body, ...(source && { source: source.address }), destination: destination.address };
+    const asked = { ...body, ...(source && { source: source.address }), destination: destination.address };
+    const request = withOwnSource(peer, asked);
     const isExit = peer.dataplane.planned.some(
       ({ service_id, role }) => service_id === request.service_id && role === "exit",
     );
@@ -62,6 +63,15 @@ export const traceHandlers: Pick<Handlers, "trace"> = {
     });
   },
 };
+
+/** Replaces an address of this gateway as the kernel does for the gateway's own programs. */
+function withOwnSource(peer: LocalPeer, request: TraceRequest): TraceRequest {
+  const source = parseAddress(request.source ?? "");
+  const destination = parseAddress(request.destination);
+  if (source === undefined || destination === undefined) return request;
+  const traffic = { source, destination, protocol: PROTOCOLS[request.protocol], port: request.port };
+  return { ...request, source: formatAddress(ownSourceOf(traffic, peer.policy.access)) };
+}
 
 /** Chooses one of a client's addresses. It prefers the destination's family, and then this gateway's own site. */
 function clientAmong(

@@ -7,10 +7,9 @@ import {
   isApproved,
   jsonFromBody,
   liveServices,
-  namedIn,
-  openedBy,
   Refusal,
   type ServiceRecord,
+  serviceEffects,
   serviceTermsOf,
 } from "@arctic/controlplane/agent";
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
@@ -54,7 +53,7 @@ export const serviceHandlers: Pick<
     const { name = "", source_peer_id = peer().identity.peerId, target_peer_id, routes = [] } = body;
     const { follows_rules = true, requires_interface = false } = body;
     const terms = { name, source_peer_id, target_peer_id, follows_rules, requires_interface, routes };
-    return reply({ opens: openedBy(terms, namedIn(peer().policy)) });
+    return reply(serviceEffects(peer(), terms));
   },
   updateService: (call) =>
     onOwner(call, (peer, body) => {
@@ -63,8 +62,7 @@ export const serviceHandlers: Pick<
       // The approval changes only after this reply.
       const terms = serviceTermsOf(peer.policy, record);
       const { follows_rules = terms.follows_rules } = call.body;
-      const opens = openedBy({ ...terms, follows_rules }, namedIn(peer.policy));
-      return { ...serviceFrom(peer, record), follows_rules, opens };
+      return { ...serviceFrom(peer, record), follows_rules, ...serviceEffects(peer, { ...terms, follows_rules }) };
     }),
   deleteService: (call) => {
     const peer = call.peer();
@@ -267,7 +265,7 @@ export function serviceFrom(peer: LocalPeer, record: ServiceRecord, stateOf = se
     ...(body.interface_parent === undefined ? {} : { interface_parent: body.interface_parent }),
     fully_transparent: body.fully_transparent,
     follows_rules: terms.follows_rules,
-    opens: openedBy(terms, namedIn(peer.policy)),
+    ...serviceEffects(peer, terms),
     bandwidth_limit_mbps: body.bandwidth_limit_mbps,
     routes: body.routes.map(routeFrom),
     created_at: body.created_at,

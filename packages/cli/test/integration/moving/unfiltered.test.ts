@@ -20,6 +20,7 @@ beforeAll(async () => {
     { name: "lan0", is_uplink: false, addresses: ["10.1.0.1/24", "2001:db8:1::1/64"] },
     { name: "lan1", is_uplink: false, addresses: ["10.1.1.1/24", "2001:db8:2::1/64"] },
     { name: "lan2", is_uplink: false, addresses: ["10.1.2.1/24"] },
+    { name: "wan", is_uplink: true, addresses: ["203.0.113.1/24"] },
   ];
   Object.assign(office.dataplanes[0] ?? {}, { report: reportWith([], { links }) });
   Object.assign(office.dataplanes[1] ?? {}, { report: reportWith(["10.2.0.1/24"]) });
@@ -52,6 +53,21 @@ test.each(["servers", "hq", "10.1.1.5", "peer-0.gateway"])("a rule from hq to %s
 
 test.each(["servers,north", "inside", "all"])("a rule from hq to %s has an effect, or may gain one", async (to) => {
   expect((await office.founder.run(`access allow --from hq --to ${to} --dry-run`)).code).toBe(0);
+});
+
+test("a gateway's uplink address gets the verdict of the address that its programs connect from", async () => {
+  await ok("services create --name limit --source-peer peer-0 --target-peer peer-1 --dest-cidr 10.2.0.0/24");
+  expect(await check("203.0.113.1 10.2.0.9")).toMatch(/^1 not allowed: .* connect from 10\.1\.0\.1$/m);
+  await ok("services delete limit --yes");
+  await ok("access allow --name own --from servers --to north --ports ssh");
+  expect(await check("203.0.113.1 10.2.0.9")).toMatch(/^0 allowed by the rule own; .* connect from 10\.1\.1\.1$/m);
+  await ok("access delete own --yes");
+});
+
+test("another gateway's network is not filtered if the client's gateway is connected to it", async () => {
+  await ok("networks add 10.1.2.0/24 --peer peer-1 --name shared --yes");
+  expect(await check("10.1.0.9 10.1.2.5")).toMatch(/^0 not filtered by Arctic: 10\.1\.2\.5 is connected to peer-0/);
+  await ok("networks delete shared --yes");
 });
 
 test("a stored rule without an effect blocks no other change, and can be narrowed but not widened", async () => {

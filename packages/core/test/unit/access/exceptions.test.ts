@@ -4,16 +4,17 @@ import { describe, expect, it } from "vitest";
 import {
   Access,
   accessDifference,
+  faultsOfRule,
   type Gateway,
   matchesAt,
   type Network,
-  obstaclesTo,
   Policy,
   partsOf,
   type Rule,
   signPolicy,
 } from "../../../src/access.ts";
 import { formatCidr, type IpAddress, isInCidr, parseAddress, parseCidr } from "../../../src/encoding/cidr.ts";
+import { faultText } from "../../../src/faults/fault.ts";
 import type { PeerId } from "../../../src/identity/id.ts";
 import { clusterOf } from "../../support/world.ts";
 
@@ -135,7 +136,9 @@ describe("a rule with exceptions", () => {
   it("names a gateway that ignores it", () => {
     const given = rule("north", "hq", "accounting");
     const gateways = (name: string): Gateway => ({ name, links: [], faults: [], ignoresExceptions: name === "hq" });
-    expect(obstaclesTo(given, accessOf(given), gateways)).toEqual([expect.stringContaining("at hq, which runs 0.8")]);
-    expect(obstaclesTo(rule("north", "hq"), accessOf(), gateways)).toEqual([]);
+    expect(faultsOfRule(given, accessOf(given), gateways).map(faultText)).toEqual([
+      expect.stringContaining("at hq, which runs 0.8"),
+    ]);
+    expect(faultsOfRule(rule("north", "hq"), accessOf(), gateways)).toEqual([]);
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { Access, type Gateway, type Network, obstaclesTo, type Rule } from "../../../src/access.ts";
+import { Access, faultsOfRule, type Gateway, type Network, obstacleTexts, type Rule } from "../../../src/access.ts";
 import type { PeerId } from "../../../src/identity/id.ts";
 
 const network = (name: string, cidr: string, peers: string, as?: string): Network => ({
@@ -33,7 +33,9 @@ const gatewaysWith = (changes: Changes) => (name: string) => ({
 });
 
 function obstacles(rules: readonly Rule[], changes: Changes = {}, more: readonly Network[] = []): string {
-  return obstaclesTo(rules[0] as Rule, new Access([...NETWORKS, ...more], rules), gatewaysWith(changes)).join("; ");
+  return obstacleTexts(
+    faultsOfRule(rules[0] as Rule, new Access([...NETWORKS, ...more], rules), gatewaysWith(changes)),
+  ).join("; ");
 }
 
 describe("a rule says that it cannot take effect", () => {
