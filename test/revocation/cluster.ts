@@ -7,7 +7,11 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { ApiError, type Client, createClient } from "@arctic/client";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
+import { currentCluster, type KnownCluster } from "../../packages/cli/src/config/config.ts";
+import { readConfig } from "../../packages/cli/src/config/config-file.ts";
+import { credentialsOf, trustOfCluster } from "../../packages/cli/src/session/clients.ts";
 import { type Result, runCli } from "./cli.ts";
 import { enrolPeople, People, peerStartedBy } from "./people.ts";
 import { Site } from "./site.ts";
@@ -117,10 +121,23 @@ export class Cluster {
   /** Runs a command line without naming an agent. `cutAt` is as for {@link runCli}. */
   async runLocally(operator: string, site: Site, line: string, cutAt?: number): Promise<Result> {
     const flags = ["--config", this.configOf(operator)];
+    return this.#onClockOf(site, () => runCli([...line.split(" "), ...flags, "--yes", "--json"], cutAt));
+  }
+
+  /** Calls a site's API with an operator's credential. Returns the agent's refusal, if there is one. */
+  async runProgram(operator: string, site: Site, call: (client: Client) => Promise<unknown>): Promise<unknown> {
+    const known = currentCluster(readConfig(this.configOf(operator))) as KnownCluster;
+    const client = createClient({ endpoints: [site.url], auth: credentialsOf(known), trust: trustOfCluster(known) });
+    return this.#onClockOf(site, () => call(client))
+      .catch((error: unknown) => (error instanceof ApiError ? error : Promise.reject(error)))
+      .finally(() => client.close());
+  }
+
+  async #onClockOf<T>(site: Site, work: () => Promise<T>): Promise<T> {
     const { now } = Date;
     Date.now = site.clock.now;
     try {
-      return await this.#whileTimePasses(runCli([...line.split(" "), ...flags, "--yes", "--json"], cutAt));
+      return await this.#whileTimePasses(work());
     } finally {
       Date.now = now;
     }

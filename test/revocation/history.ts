@@ -3,6 +3,7 @@
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { Branches } from "./branches.ts";
 import type { Cluster } from "./cluster.ts";
+import { Copies } from "./copies.ts";
 import { Enrolments } from "./enrolments.ts";
 import { Hosts } from "./hosts.ts";
 import { Violation } from "./judge.ts";
@@ -74,7 +75,8 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
   const device = random.pick(DEVICES) as Item;
   const items = [device, random.pick(ITEMS.filter((item) => item !== device)) as Item];
   for (const item of items) yield ["add", 1, () => steps.add(item)];
-  yield ["export", 1, () => steps.exportFile()];
+  const copies = new Copies(cluster, steps, random.fork());
+  yield ["export", 1, () => copies.save()];
   yield ["backup", 1, () => steps.backUp()];
   yield ["wait", 1, () => steps.waitAnHour()];
   if (random.next() < EARLY_POWER_CUT_SHARE) yield ["power cut", 1, () => steps.cutPower(cluster.hq)];
@@ -86,7 +88,7 @@ function* chooseSteps(cluster: Cluster, steps: Steps, random: Random): Generator
     stepsOnThisSide = isMoving ? 0 : stepsOnThisSide + 1;
     const choices = isMoving
       ? partitionChoices(cluster, steps, random)
-      : [...items.flatMap((item) => itemChoices(steps, item)), ...clusterChoices(cluster, steps, hosts)];
+      : [...items.flatMap((item) => itemChoices(steps, item)), ...clusterChoices(cluster, steps, hosts, copies)];
     yield pickByWeight(random, choices);
   }
   yield ["heal", 1, () => steps.connect(cluster.sites)];
@@ -152,16 +154,18 @@ function itemChoices(steps: Steps, item: Item): Choice[] {
     present.expiresAt === SUSPENDED
       ? ["resume", 3, () => steps.resume(item, present)]
       : ["suspend", ifDevice(7), () => steps.suspend(item, present)],
-    ["set expiry", ifDevice(2), () => steps.setExpiry(item, present)],
+    ["set expiry", ifDevice(4), () => steps.setExpiry(item, present)],
   ];
 }
 
-function clusterChoices({ clock }: Cluster, steps: Steps, hosts: Hosts): Choice[] {
+function clusterChoices({ clock }: Cluster, steps: Steps, hosts: Hosts, copies: Copies): Choice[] {
   const expiring = [...steps.judge.state.values()].filter(({ expiresAt }) => expiresAt !== undefined);
   return [
-    ["export", 2, () => steps.exportFile()],
-    ["apply", 5, () => steps.applyOldFile()],
-    ["rollback", 8, () => steps.rollBack()],
+    ["export", 2, () => copies.save()],
+    ["apply", 7, () => copies.applyOldFile()],
+    ["inventory", 6, () => copies.writeInventory()],
+    ["rollback", 8, () => copies.rollBack()],
+    ["reuse a name", 1, () => copies.reuseName()],
     ["backup", 1, () => steps.backUp()],
     ["restore", steps.hasBackup ? 2 : 0, () => steps.restore()],
     ["replace", 3, () => hosts.replace()],

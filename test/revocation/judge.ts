@@ -72,7 +72,7 @@ export class Judge {
       if (suspends && (maySuspend || isSuspended(this.known, after.key)))
         this.#share(withSuspension(this.known, after.key, true, this.origin));
       this.#compare(site, subject, after, expected.get(subject) ?? [before]);
-      if (!isSame(before, after)) this.#share(withWrite(this.known, subject, after, this.origin));
+      if (!isSame(before, after)) this.#share(withWrite(this.known, subject, after, this.origin, before));
     }
     this.#state = found;
     await this.#cluster.converge();
@@ -107,7 +107,7 @@ export class Judge {
     const origin = { operator, step: 0 };
     for (const [subject, value] of this.#state) {
       if (!subjects.includes(subject)) continue;
-      this.#share(withWrite(this.known, subject, value, origin));
+      this.#share(withWrite(this.known, subject, value, origin, value));
       if (value.expiresAt === SUSPENDED) this.#share(withSuspension(this.known, value.key, true, origin));
     }
   }
@@ -198,6 +198,8 @@ export class Judge {
     if (found === undefined) return `a ${kind} is lost`;
     const hasWrongKey = expected.every((value) => value?.key !== found.key);
     if (hasWrongKey && revocationsOf(this.known, found.key).length > 0) return "a revoked key works";
+    if (expected.every((value) => value !== undefined && value.expiresAt !== found.expiresAt))
+      return "a device has the wrong expiry";
     if (expected.includes(undefined) && deletionsOf(this.known, subject).length > 0) return `a deleted ${kind} is back`;
     return hasWrongKey ? "a device has the wrong key" : `a ${kind} has the wrong settings`;
   }

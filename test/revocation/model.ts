@@ -1,6 +1,6 @@
 /**
  * The model: which devices, rules and networks may be in force at a peer, given the writes that the peer knows about.
- * The model imports nothing from the product and reads no clock. If concurrent edits conflict, it accepts any of them.
+ * The model imports nothing from the product and reads no clock. If concurrent edits change one field, it accepts either value.
  */
 
 export type Kind =
@@ -38,6 +38,8 @@ export type Outcomes = readonly (Value | undefined)[];
 export interface Origin {
   readonly operator: string;
   readonly step: number;
+  /** Present if the values were saved earlier, and not typed. */
+  readonly tool?: "file" | "program" | undefined;
 }
 
 export interface Write {
@@ -47,6 +49,8 @@ export interface Write {
   readonly subject: Subject;
   /** `undefined` for a deletion. */
   readonly value: Value | undefined;
+  /** The value that was in force for the operator. */
+  readonly before: Value | undefined;
   readonly revokedKeys: readonly string[];
   /** The writes that the operator's peer knew about. */
   readonly seen: Knowledge;
@@ -55,10 +59,16 @@ export interface Write {
 export type Knowledge = ReadonlySet<Write>;
 
 /** Adds a write. The write revokes the keys of all versions that it replaces, except for the key that it keeps. */
-export function withWrite(known: Knowledge, subject: Subject, value: Value | undefined, origin: Origin): Knowledge {
+export function withWrite(
+  known: Knowledge,
+  subject: Subject,
+  value: Value | undefined,
+  origin: Origin,
+  before?: Value,
+): Knowledge {
   const replacedKeys = latestWrites(known, subject).flatMap((write) => write.value?.key ?? []);
   const revokedKeys = replacedKeys.filter((key) => key !== value?.key);
-  return new Set([...known, { origin, subject, value, revokedKeys, seen: known }]);
+  return new Set([...known, { origin, subject, value, before, revokedKeys, seen: known }]);
 }
 
 /** Undoes the values that an operator wrote from a step on. The operator's deletions stay. */
@@ -70,13 +80,59 @@ export function undoWrites(known: Knowledge, { operator, step }: Origin): void {
 
 /**
  * A value counts only if its author had seen every deletion of the subject and every revocation of the value's key.
+ * Concurrent edits of different fields all count, even those of a device that has got a new key meanwhile.
  */
 export function outcomesOf(known: Knowledge, subject: Subject): Outcomes {
-  const values = latestWrites(known, subject).flatMap(({ value, seen }) => {
-    const removals = [...deletionsOf(known, subject), ...revocationsOf(known, value?.key)];
-    return value !== undefined && removals.every((removal) => seen.has(removal)) ? [value] : [];
-  });
-  return values.length === 0 ? [undefined] : values;
+  const isAware = ({ value, seen }: Write) =>
+    value !== undefined && deletionsOf(known, subject).every((deletion) => seen.has(deletion));
+  const heads = latestWrites(known, subject).filter(isAware);
+  const values = heads.flatMap(({ value, seen }) =>
+    revocationsOf(known, value?.key).every((revocation) => seen.has(revocation)) ? (value ?? []) : [],
+  );
+  if (values.length === 0) return [undefined];
+  if (heads.length === 1) return values;
+  const writes = [...known].filter((write) => write.subject === subject && isAware(write));
+  // A recovery breaks the chain from the edits to their common base.
+  const isBroken = writes.some(({ isUndone }) => isUndone);
+  const candidatesFor = (field: "setting" | "expiresAt"): Value[] => {
+    const changing = writes.filter(({ value, before }) => before === undefined || value?.[field] !== before[field]);
+    const latest = changing.filter((write) => !changing.some(({ seen }) => seen.has(write)));
+    return (isBroken ? writes : latest).flatMap(({ value }) => value ?? []);
+  };
+  return values.flatMap(({ key }) =>
+    candidatesFor("setting").flatMap(({ setting }) =>
+      candidatesFor("expiresAt").flatMap(({ expiresAt, keptExpiry }) =>
+        // A suspension keeps the expiry only for the key that it names.
+        [keptExpiry, expiresAt === SUSPENDED ? SUSPENDED : undefined, undefined].map((kept) => ({
+          key,
+          setting,
+          expiresAt,
+          keptExpiry: kept,
+        })),
+      ),
+    ),
+  );
+}
+
+/**
+ * Whether a file or a program would open what somebody else has closed: a deleted rule or network, a rule's earlier port,
+ * or a device's time after its expiry. The model demands this only if the same tool has never written the subject itself.
+ */
+export function undoesClosing(
+  known: Knowledge,
+  subject: Subject,
+  present: Value | undefined,
+  wanted: Value | undefined,
+  { operator, tool }: Origin,
+): boolean {
+  const writes = [...known].filter((write) => write.subject === subject);
+  if (wanted === undefined || writes.some(({ origin }) => origin.operator === operator && origin.tool === tool))
+    return false;
+  if (!writes.some(({ value }) => isSame(value, wanted))) return false;
+  if (!subject.startsWith("device "))
+    return present === undefined || (subject.startsWith("rule ") && present.setting !== wanted.setting);
+  const endOf = ({ expiresAt, keptExpiry }: Value) => (expiresAt === SUSPENDED ? keptExpiry : expiresAt) ?? Infinity;
+  return present !== undefined && present.key === wanted.key && endOf(present) < endOf(wanted);
 }
 
 /**

@@ -1,26 +1,15 @@
 /** The kinds of steps in a history. Each step acts on the cluster, and tells the judge what result to expect. */
 import { createHash } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
-import type { Change } from "@arctic/client";
 import type { Random } from "@arctic/testkit/base/random.ts";
 import { backUp } from "../../packages/agent/src/storage/state/backup.ts";
 import { restore } from "../../packages/agent/src/storage/state/restore.ts";
 import type { Result } from "./cli.ts";
 import { type Cluster, OPERATORS } from "./cluster.ts";
 import { Judge, Violation } from "./judge.ts";
-import {
-  bulkOutcomes,
-  isExpired,
-  type Knowledge,
-  type Outcomes,
-  revocationsOf,
-  type State,
-  SUSPENDED,
-  type Subject,
-  type Value,
-} from "./model.ts";
+import { bulkOutcomes, type Knowledge, type Origin, SUSPENDED, type Subject, type Value } from "./model.ts";
 import type { Site } from "./site.ts";
-import { IMPORTED, ITEMS, type Item, serverFileWith, valueFrom } from "./subjects.ts";
+import { IMPORTED, type Item, serverFileWith, valueFrom } from "./subjects.ts";
 
 /** Steps begin at fixed times, so that the same edit wins in each run of a seed. */
 const STEP_MS = 30_000;
@@ -47,7 +36,6 @@ export class Steps {
   readonly judge: Judge;
   readonly #cluster: Cluster;
   readonly #random: Random;
-  readonly #files: { readonly path: string; readonly state: State; readonly known: Knowledge }[] = [];
   readonly #backups: { readonly path: string; readonly site: Site; readonly known: Knowledge }[] = [];
   /** The sites that were partitioned or restored. Their change histories may have gaps. */
   readonly #interrupted = new Set<Site>();
@@ -74,12 +62,16 @@ export class Steps {
   }
 
   /** Adds a deleted device again, with one of its former keys. */
-  reinstate(item: Item): Promise<void> {
+  async reinstate(item: Item): Promise<void> {
     const writes = [...this.judge.known].filter(({ subject }) => subject === item.subject);
     const key = this.#pick(writes.flatMap(({ value }) => value?.key ?? []));
     const setting = item.setting(this.#serial);
     const wireguardKey = Buffer.from(key, "base64url").toString("base64");
-    return this.#write(item, `${item.add} --dns ${setting} --public-key ${wireguardKey}`, () => ({ setting, key }));
+    const line = `${item.add} --dns ${setting} --public-key ${wireguardKey}`;
+    const site = this.#pick(this.#cluster.running);
+    await this.run(site, line);
+    await this.judge.checkCommand(site, new Map());
+    return this.#write(item, `${line} --reinstate`, () => ({ setting, key }));
   }
 
   /** Imports a server's file at its gateway. The file has a new key, or a former key that must not return. */
@@ -90,8 +82,9 @@ export class Steps {
     const formerKeys = [...this.judge.known].flatMap((write) => (write.subject === subject && write.value?.key) || []);
     const key = this.#pick([createHash("sha256").update(`${this.#serial}`).digest("base64url"), ...formerKeys]);
     writeFileSync("wg0.conf", serverFileWith(key));
-    const expected = new Map([[subject, this.#bulkOutcomes(subject, { setting: group, key })]]);
-    requireSuccess(await this.#run(site, `devices import wg0.conf --group ${group}`, `key ${key.slice(0, 8)}`));
+    const { known, state } = this.judge;
+    const expected = new Map([[subject, bulkOutcomes(known, state.get(subject), { setting: group, key })]]);
+    requireSuccess(await this.run(site, `devices import wg0.conf --group ${group}`, `key ${key.slice(0, 8)}`));
     await this.judge.checkCommand(site, expected);
   }
 
@@ -107,7 +100,7 @@ export class Steps {
   /** The new key cannot be saved, so the old key must remain in force. */
   async rekeyIntoMissingFolder(item: Item): Promise<void> {
     const site = this.#pick(this.#cluster.running);
-    await this.#run(site, `${item.update} --new-key --out missing/device.conf`);
+    await this.run(site, `${item.update} --new-key --out missing/device.conf`);
     await this.judge.checkUnchanged(site);
   }
 
@@ -143,65 +136,6 @@ export class Steps {
     this.#now += HOUR_MS;
     this.#cluster.setTime(this.#now);
     await this.judge.checkSites();
-  }
-
-  async exportFile(): Promise<void> {
-    const path = `cluster-${this.#serial}.json`;
-    requireSuccess(await this.#run(this.#pick(this.#cluster.running), `compose export --out ${path}`));
-    const { state, known } = this.judge;
-    this.#files.push({ path, state, known });
-  }
-
-  async applyOldFile(): Promise<void> {
-    const { path, state, known } = this.#pick(this.#files);
-    const isPruning = this.#random.next() < 0.5;
-    const isSkipping = this.#random.next() < 0.5;
-    const hasDevices = [...state.values()].some(({ key }) => key !== undefined);
-    const expected = new Map<Subject, Outcomes>();
-    for (const { subject, gateway } of ITEMS) {
-      const isPruned = isPruning && (hasDevices || !subject.startsWith("device "));
-      // If a subject's gateway is across the partition, --ignore-unreachable skips writes but not deletions.
-      const isSkipped = isSkipping && this.#cluster.sites.some(({ name, isRunning }) => name === gateway && !isRunning);
-      if (state.has(subject) ? !isSkipped : isPruned)
-        expected.set(subject, this.#bulkOutcomes(subject, state.get(subject)));
-    }
-    // The command writes through the first peer in the file that answers.
-    const site = this.#cluster.running[0] as Site;
-    await this.#cluster.waitUntilNoticed(site);
-    const line = `compose apply ${path}${isSkipping ? " --ignore-unreachable" : ""}${isPruning ? " --prune" : ""}`;
-    const result = await this.#run(site, line);
-    requireSuccess(result);
-    for (const fact of this.#cluster.people.lockOutsOfFile(known, this.judge.known)) this.judge.noteFact(fact, "");
-    await this.judge.checkCommand(site, expected);
-  }
-
-  /**
-   * Rolls back to a recent change. The peer's history supplies the earlier values, and the model decides which values
-   * may be restored.
-   */
-  async rollBack(): Promise<void> {
-    const site = this.#pick(this.#cluster.running);
-    const target = this.#random.pick((await changesAt(site)).slice(0, 4));
-    if (target === undefined) return;
-    const result = await this.#run(site, `rollback ${target.id}`, target.summary);
-    if (result.error === "HISTORY_GAP" && this.#interrupted.has(site)) return this.judge.checkUnchanged(site);
-    requireSuccess(result);
-    const { undoes } = JSON.parse(result.stdout) as { undoes: string[] };
-    const expected = new Map<Subject, Outcomes>();
-    // Read the history again. A received change enters the history only once it is on disk, so the command may have
-    // seen more changes than the first read did.
-    const changes = await changesAt(site);
-    // The oldest change of each subject comes last.
-    for (const change of changes.filter(({ id }) => id === target.id || undoes.includes(id))) {
-      const subject = subjectOf(change);
-      const wanted = change.before && valueFrom(change.before);
-      const outcomes = this.#bulkOutcomes(subject, wanted);
-      const isNamedDeletion = change.id === target.id && change.after === undefined;
-      const mustReturn = undoes.length === 1 && this.#wasDeletedOnce(wanted) && !this.#interrupted.has(site);
-      if (!isNamedDeletion) expected.set(subject, outcomes);
-      else expected.set(subject, mustReturn ? [wanted] : [wanted, ...outcomes]);
-    }
-    await this.judge.checkCommand(site, expected);
   }
 
   backUp(): void {
@@ -285,31 +219,32 @@ export class Steps {
   /** Runs a command that changes one subject. `expect` receives the public key that the command printed. */
   async #write(item: Item, line: string, expect: (key: string | undefined) => Value | undefined): Promise<void> {
     const site = this.#pick(this.#cluster.running);
-    const result = await this.#run(site, line);
+    const result = await this.run(site, line);
     requireSuccess(result);
     const { key } = valueFrom(JSON.parse(result.stdout));
     if (key !== undefined) this.log.push(`  key ${key.slice(0, 8)}`);
     await this.judge.checkCommand(site, new Map([[item.subject, [expect(key)]]]));
   }
 
-  async #run(site: Site, line: string, comment?: string): Promise<Result> {
-    const operator = this.#pick([...this.operators]);
-    this.judge.origin = { operator, step: this.#serial };
-    this.log.push(`${operator} at ${site.name}: arctic ${line}${comment === undefined ? "" : `  # ${comment}`}`);
-    const result = await this.#cluster.run(operator, site, line);
+  /** Runs a command as the given operator, or as any. */
+  async run(site: Site, line: string, comment?: string, operator?: string): Promise<Result> {
+    const text = `arctic ${line}${comment === undefined ? "" : `  # ${comment}`}`;
+    const tool = line.startsWith("compose apply") ? "file" : undefined;
+    const result = await this.#cluster.run(this.actAs(site, text, tool, operator), site, line);
     if (result.error !== undefined) this.log.push(`  fails with ${result.error}`);
     return result;
   }
 
-  #bulkOutcomes(subject: Subject, wanted: Value | undefined): Outcomes {
-    const present = this.judge.state.get(subject);
-    return bulkOutcomes(this.judge.known, present, wanted);
+  /** Makes an operator the origin of the next writes, and returns that operator. */
+  actAs(site: Site, action: string, tool: Origin["tool"], operator = this.#pick([...this.operators])): string {
+    this.judge.origin = { operator, step: this.#serial, tool };
+    this.log.push(`${operator} at ${site.name}: ${action}`);
+    return operator;
   }
 
-  /** Whether a single deletion is the only reason that this device is not in force. */
-  #wasDeletedOnce(device: Value | undefined): boolean {
-    const revocations = revocationsOf(this.judge.known, device?.key);
-    return revocations.length === 1 && revocations[0]?.value === undefined && !isExpired(device, this.#now);
+  /** Whether the site's history may have gaps. */
+  wasInterrupted(site: Site): boolean {
+    return this.#interrupted.has(site);
   }
 
   #pick<T>(items: readonly T[]): T {
@@ -317,16 +252,6 @@ export class Steps {
     if (item === undefined) throw new Error("the step has nothing to choose from");
     return item;
   }
-}
-
-/** Returns the changes to the model's subjects in a site's history, newest first. */
-async function changesAt(site: Site): Promise<Change[]> {
-  const { changes } = await site.client.getHistory({ limit: 1000 });
-  return changes.filter((change) => ITEMS.some(({ subject }) => subject === subjectOf(change)));
-}
-
-function subjectOf({ type, name }: Change): Subject {
-  return `${type} ${name}` as Subject;
 }
 
 export function requireSuccess({ error, stderr }: Result): void {

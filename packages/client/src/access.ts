@@ -138,8 +138,13 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
      * Changes many networks, devices and rules at once. The agent stores all of the changes or none, in any order, and
      * gateways enforce them together.
      * @param joining hosts that the changes may name although they are not members yet
+     * @param undo the ids of others' deletions and restrictions that the changes may undo, or `all`. Any other such
+     * change is refused with `UNDOES_CHANGES`.
      */
-    applyChanges: (changes: readonly PolicyChange[], { joining }: { readonly joining?: readonly PeerId[] } = {}) => {
+    applyChanges: (
+      changes: readonly PolicyChange[],
+      { joining, undo }: { readonly joining?: readonly PeerId[]; readonly undo?: readonly string[] | undefined } = {},
+    ) => {
       const signerFor = (details: unknown) => {
         const asked = changeSetRequestSchema.safeParse(details).data;
         if (asked === undefined) return undefined;
@@ -147,7 +152,8 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
         return (by: Decider) => signSet({ ...by, after: msFromRfc3339(asked.after) }, groups);
       };
       return withSignatures(
-        (records) => call("applyChanges", { body: { changes, joining, records } }),
+        (records) =>
+          call("applyChanges", { body: { changes, joining, undo: undo?.length ? undo : undefined, records } }),
         signerFor,
         extra,
       );
@@ -156,10 +162,8 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
      * Validates changes as `applyChanges` does, returns their effects, and stores nothing.
      * @param joining hosts that are not members yet, but will be before the changes are applied
      */
-    checkChanges: (
-      changes: readonly PolicyChange[],
-      { joining, revision }: { readonly joining?: readonly PeerId[]; readonly revision?: string | undefined } = {},
-    ) => call("checkChanges", { body: { changes, joining, revision } }),
+    checkChanges: (changes: readonly PolicyChange[], { joining }: { readonly joining?: readonly PeerId[] } = {}) =>
+      call("checkChanges", { body: { changes, joining } }),
 
     listNetworks: (query: QueryOf<"listNetworks"> = {}) => call("listNetworks", { query }),
     /** All pages of `listNetworks`. */
@@ -181,8 +185,8 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
     allDevicesWithEnrolled: (): Promise<Device[]> => allItems(call, "listDevices", "devices", { enrolled: "true" }),
     getDevice: (name: string) => call("getDevice", { params: { name } }),
     /**
-     * Adds or replaces the device with this name. A revoked key is reinstated if `reinstate` is true, and refused with
-     * `KEY_REVOKED` if it is false. By default, the key is reinstated only if the device is being added.
+     * Adds or replaces the device with this name. Unless `reinstate` is true, the agent refuses a revoked key with
+     * `KEY_REVOKED`, and the name of a deleted device that a rule still allows with `CONFLICT`.
      */
     putDevice: (
       name: string,

@@ -3,7 +3,7 @@
 export { createBatch } from "./portable/batch.ts";
 export { createDeviceKeys } from "./portable/device-keys.ts";
 export { prepareSharedTicket } from "./portable/prepare-shared-ticket.ts";
-export { droppedRestriction, withExplicitRemovals } from "./portable/restrictions.ts";
+export { withExplicitRemovals } from "./portable/restrictions.ts";
 export {
   PAGE_REFUSALS,
   type PageDevice,

@@ -12,6 +12,15 @@ export {
 export { blockedDevicesOf, enrolledDeviceNamed, knownDevicesOf, placeholdersFor } from "./devices/enrolled.ts";
 export { type Losses, lossesWithout } from "./devices/losses.ts";
 export { batchFrom, changesSince, entriesOf, type HistoryEntry } from "./history/batch.ts";
+export {
+  ALL_CHANGES,
+  closingsUndoneBy,
+  idsOf,
+  othersChanges,
+  undoneFrom,
+  undoneText,
+  unnamed,
+} from "./history/closings.ts";
 export { rollbackPlan } from "./history/rollback-plan.ts";
 export { type Described, sentenceOf } from "./history/sentences.ts";
 export {

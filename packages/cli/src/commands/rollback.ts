@@ -10,8 +10,11 @@ import {
   findGap,
   gapAt,
   type HistoryEntry,
+  othersChanges,
   type RollbackPoint,
   rollbackPlan,
+  undoneFrom,
+  unnamed,
   withGrantMark,
 } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
@@ -21,6 +24,7 @@ import { warn } from "../devices/warnings.ts";
 import { instantFlag } from "../flags/time-flag.ts";
 import { historyReader, readConfiguration, readHistory } from "../history/configuration.ts";
 import { carryOut } from "../history/steps.ts";
+import { authorOf, confirmUndoing, undoFlags, undoneLines } from "../history/undo.ts";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
@@ -30,7 +34,8 @@ import { oneLine } from "../view/table.ts";
 export default class Rollback extends ClusterCommand {
   static override summary = "Restore an earlier configuration.";
   static override description =
-    "Undoes the latest command with all its steps, or the given one and all later ones. It shows the difference and asks first. The rollback " +
+    "Undoes the latest command with all its steps, or the given one and all later ones. It shows the difference and asks first. With --yes, another operator's " +
+    "change needs its id, as the argument or in --undo. The rollback " +
     "is a new change, so you can undo it too. It restores networks, devices, names, rules, the sign-in, services and the settings of peers. It never " +
     "adds or revokes a peer or a credential, and never undoes their revocation. It never ends a suspension or a block. A revoked device key stays locked out, unless you undo " +
     "exactly the deletion of that device. It marks the steps that grant access, and refuses if this peer's history has a gap. Exits with 6 if a step needs a peer that is down.";
@@ -48,13 +53,14 @@ export default class Rollback extends ClusterCommand {
       summary: "Undo all changes after this time, such as 2h or 'yesterday 18:00'.",
     }),
     "dry-run": Flags.boolean({ summary: "Show the difference and change nothing." }),
+    ...undoFlags,
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(Rollback);
     const { to } = flags;
     if (to !== undefined && args.change !== undefined) throw usageFailure("give either a change or --to, not both.");
-    const { client } = await this.connect(flags);
+    const { client, auth } = await this.connect(flags);
     // Read the configuration before the history. If something changes between the two reads, the step that undoes the
     // change then fails.
     const present = await readConfiguration(client);
@@ -73,12 +79,14 @@ export default class Rollback extends ClusterCommand {
     this.saidEffects = effects === undefined ? [] : effectLines(effects);
     const entries = entriesOf(changes);
     const oldest = entries.at(-1);
+    const others = unnamed(othersChanges(changes, steps, authorOf(auth)).map(undoneFrom), undone.named);
     const lines = [
       ...(oldest === undefined ? [] : [headline(oldest, entries.length)]),
       ...details.map(
         ({ text, grants_access }, index) => `${String(index + 1).padStart(3)}. ${withGrantMark(text, grants_access)}`,
       ),
       ...(effects === undefined ? [] : planEffectLines(effects)),
+      ...undoneLines(others).map((line) => `  !  ${line}`),
       ...notes.map((note) => `  !  ${note}`),
       ...warnings.map((warning) => `Warning: ${warning}`),
       ...(steps.length === 0 ? ["Nothing to do."] : []),
@@ -96,9 +104,11 @@ export default class Rollback extends ClusterCommand {
       return this.print(flags, { ...plan, done: [], skipped: [] }, () => lines.join("\n"));
     }
     say(lines.join("\n"));
+    const named = await confirmUndoing(others, flags, "Undo your own change by hand");
     await confirm("Roll back?", flags);
     await this.watchDeviceFiles(client);
-    const outcome = await carryOut(client, steps, peers, `arctic rollback ${target ?? `--to ${to}`}`);
+    const again = `arctic rollback ${target ?? `--to ${to}`}${named.length > 0 ? ` --undo ${named.join(",")}` : ""}`;
+    const outcome = await carryOut(client, steps, peers, again, [...named, ...entries.map(({ id }) => id)]);
     this.print(flags, { ...plan, ...outcome }, () => `Done: ${countText(outcome.done.length, "step")}.`);
   }
 }
@@ -116,6 +126,8 @@ interface Undone {
   readonly changes: readonly Change[];
   /** The id of the chosen entry or step. Absent with `--to`. */
   readonly target?: string;
+  /** The id of the entry that the argument names. */
+  readonly named?: readonly string[];
 }
 
 async function requireNoGap(
@@ -139,7 +151,7 @@ async function changesFrom(client: Client, peers: readonly Peer[], text: string 
     if (entry === undefined) return undefined;
     const changes = changesSince(history.changes, entry);
     const point = { at: (changes.at(-1) ?? entry).at, isLatest: wanted === undefined };
-    return { history, point, changes, target: wanted ?? entry.id };
+    return { history, point, changes, target: wanted ?? entry.id, named: wanted === undefined ? [] : [entry.id] };
   };
   // Read past the wanted entry, because a command's steps can continue on the next page.
   const history = await readHistory(client, (read) => entriesOf(read).slice(0, -1).some(isMeant));

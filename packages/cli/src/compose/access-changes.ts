@@ -8,6 +8,7 @@ import { observedState } from "../access/observe.ts";
 import { Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import type { SessionFlags } from "../session/session.ts";
+import { memberClosings } from "./member-closings.ts";
 import type { Plan } from "./plan.ts";
 import { type AccessStep, isAccessStep } from "./policy/plan.ts";
 import type { Prepared } from "./prepare.ts";
@@ -25,7 +26,9 @@ export function withPeerIds({ step }: AccessStep, idOf: (peer: string) => PeerId
 /** Returns the plan with the changes that it undoes, and all its effects. Throws a Failure if the agent would refuse the plan. */
 export async function checkedPlan({ compose, hub, observed, plan }: Prepared): Promise<Plan> {
   const steps = plan.steps.filter(isAccessStep);
-  if (hub === undefined || observed.access === undefined || steps.length === 0) return plan;
+  if (hub === undefined) return plan;
+  const ofMembers = await memberClosings(hub, plan.steps, observed);
+  if (observed.access === undefined || steps.length === 0) return { ...plan, undoes: ofMembers };
   const idByName = new Map<string, PeerId>();
   const joining: PeerId[] = [];
   for (const [at, { name }] of compose.peers.entries()) {
@@ -36,11 +39,10 @@ export async function checkedPlan({ compose, hub, observed, plan }: Prepared): P
     idByName.set(name, id);
   }
   const changes = changesOf(steps.map((step) => withPeerIds(step, (name) => idByName.get(name) as PeerId)));
-  const { revision } = compose;
-  const { undoes, effects } = await hub.client.checkChanges(changes, { joining, revision }).catch(refused);
+  const { undoes, effects } = await hub.client.checkChanges(changes, { joining }).catch(refused);
   // The agent cuts long lists off, and the plan has the whole access.
   const { opens, closes } = effects.is_truncated ? plan.access : effects;
-  return { ...plan, undoes, access: { ...plan.access, ...effects, opens, closes } };
+  return { ...plan, undoes: [...undoes, ...ofMembers], access: { ...plan.access, ...effects, opens, closes } };
 }
 
 function refused(error: unknown): never {

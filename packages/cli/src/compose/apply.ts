@@ -31,6 +31,8 @@ export interface ApplyOptions {
   readonly license: License | undefined;
   readonly isPruning: boolean;
   readonly isIgnoringUnreachable: boolean;
+  /** The ids of the changes that the plan may undo. */
+  readonly undo: readonly string[];
 }
 
 export interface Applied {
@@ -112,7 +114,8 @@ class PlanRunner {
     if (steps.length === 0) return;
     const resolved = steps.map((step) => ({ ...step, step: withPeerIds(step, (name) => this.#idOf(name)) }));
     const { client } = this.#requireHub();
-    await this.#attempt(resolved, () => client.applyChanges(changesOf(resolved.map(({ step }) => step))));
+    const changes = changesOf(resolved.map(({ step }) => step));
+    await this.#attempt(resolved, () => client.applyChanges(changes, { undo: this.#options.undo }));
   }
 
   /** Sends the request for one step, or for the steps of a change set. */

@@ -68,7 +68,7 @@ export interface Plan {
   readonly unlisted: readonly { readonly name: string; readonly id: Service["id"] }[];
   /** How the steps change the access between networks. */
   readonly access: Omit<AccessPlan, "steps">;
-  /** The deletions and restrictions since the last apply that the steps undo. */
+  /** The deletions and restrictions of others that the steps undo. */
   readonly undoes?: readonly UndoneChange[];
 }
 
@@ -293,7 +293,7 @@ function serviceSteps(service: ComposeService, observed: Observed): Step[] {
 }
 
 /** What decides about the traffic of a service in the file. A peer that has no id yet appears under its name. */
-function termsOf(service: ComposeService, observed: Observed): ServiceTerms {
+export function termsOf(service: ComposeService, observed: Observed): ServiceTerms {
   const idOrName = (name: string) => idOf(observed.peerByName.get(name)) ?? name;
   const source_peer_id = idOrName(service.source_peer);
   const current = existingService(service, observed, source_peer_id);

@@ -69,25 +69,12 @@ function shortened(value: unknown, maxEntries: number): unknown {
   return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, shortened(field, maxEntries)]));
 }
 
-/**
- * Returns the sections that are present but empty. `--prune` deletes nothing from them, although their author may have
- * removed the last entry and expect it to be deleted.
- */
-export function unprunedSections(text: string, compose: Compose): string[] {
-  const named = sectionsIn(parseYaml(text, "failsafe").document);
-  const sections = ["networks", "failovers", "devices", "names", "domains", "access"] as const;
-  return sections.filter((section) => named.includes(section) && compose[section] === undefined);
-}
+const LIST_SECTIONS = ["networks", "failovers", "devices", "names", "domains", "access"] as const;
 
-/** Beside another section about access, `networks:` or `access:` without a value is an empty list. */
+/** A section with nothing under it is an empty list: its author has removed the last entry. */
 function withEmptySections(compose: Compose, named: readonly string[]): Compose {
-  const { networks, access, failovers, devices, device_range, device_defaults } = compose;
-  if (!(networks ?? access ?? failovers ?? devices ?? device_range ?? device_defaults)) return compose;
-  return {
-    ...compose,
-    ...(named.includes("networks") && { networks: networks ?? [] }),
-    ...(named.includes("access") && { access: access ?? [] }),
-  };
+  const empty = LIST_SECTIONS.filter((section) => named.includes(section) && compose[section] === undefined);
+  return { ...compose, ...Object.fromEntries(empty.map((section) => [section, []])) };
 }
 
 function sectionsIn({ contents }: ReturnType<typeof parseYaml>["document"]): string[] {

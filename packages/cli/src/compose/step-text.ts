@@ -1,6 +1,6 @@
 import { type StepDetails, withGrantMark } from "@arctic/controlplane";
 import { planEffectLines } from "../access/preview.ts";
-import { oneLine } from "../view/table.ts";
+import { undoneLines } from "../history/undo.ts";
 import type { Plan, Step } from "./plan.ts";
 import { isAccessStep } from "./policy/plan.ts";
 
@@ -66,7 +66,7 @@ export function planText(plan: Plan): string {
   );
   const { unlisted } = plan.access;
   const staying = unlisted.map(
-    (what) => `  !  the ${what} is not in the file, and stays in force unless you add --prune`,
+    (what) => `  !  the ${what} is not in the file: --prune deletes it, and --no-prune keeps it`,
   );
   const skipped = plan.access.skipped.map(({ text, reason }) => `  !  skipped ${text}: ${reason}`);
   const suspended = plan.access.staySuspended.map(
@@ -75,22 +75,13 @@ export function planText(plan: Plan): string {
   return [
     ...steps,
     ...planEffectLines(plan.access),
-    ...undoneLines(plan).map((line) => `  !  ${line}`),
+    ...undoneLines(plan.undoes ?? []).map((line) => `  !  ${line}`),
     ...skipped,
     ...suspended,
     ...staying,
     ...away,
     ...failing,
   ].join("\n");
-}
-
-/** Names each manual change that the plan undoes, and its author. */
-export function undoneLines({ undoes = [] }: Plan): string[] {
-  return undoes.map(({ type, name, action, changed_at, changed_by, changed_by_name = changed_by }) =>
-    oneLine(
-      `this undoes a manual change: ${changed_by_name} ${action} the ${type} ${name} at ${changed_at.replace(/\.\d+Z$/, "Z")}`,
-    ),
-  );
 }
 
 /** Returns true if the cluster matches the file exactly. Services that are not in the file are ignored. */

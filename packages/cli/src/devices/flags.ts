@@ -52,6 +52,9 @@ export const deviceFlags = (required: boolean) => ({
       "When it is locked out: after a duration such as 30d, after a day such as 2027-03-31, at a local time, or never.",
   }),
   "public-key": Flags.string({ helpValue: "KEY", summary: "The public key of a device that has made its own key." }),
+  reinstate: Flags.boolean({
+    summary: "Admit a revoked key again, or take over the rules that name a deleted device with this name.",
+  }),
   description: descriptionFlag,
   ...settingsFlags,
   address: Flags.string({

@@ -21,7 +21,7 @@ export function ruleWarnings(device: Device, rules: readonly Rule[]): string[] {
     const remedy = `Change the rule, or run: arctic access delete ${rule.name}`;
     const name = selectorsOf(rule).find((selector) => names.includes(selector));
     if (name !== undefined)
-      return `the rule ${rule.name} refers to ${name}, and would apply to a new device of this name. ${remedy}`;
+      return `the rule ${rule.name} refers to ${name}, so no other device can get that name. ${remedy}`;
     const [address] = selectorsInside(device, rule);
     if (address === undefined) return [];
     return `the rule ${rule.name} refers to ${address} of ${device.name}, so no other device can get that address. ${remedy}`;

@@ -1,6 +1,6 @@
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
-import { parseCompose, readComposeText, unprunedSections } from "../compose/read.ts";
+import { parseCompose, readComposeText } from "../compose/read.ts";
 import type { Compose } from "../compose/schema.ts";
 import { readEnvFile, type Variables } from "../compose/variables.ts";
 import { environmentOf } from "../host/environment.ts";
@@ -29,7 +29,7 @@ export function composePath(...given: readonly { readonly file?: string | undefi
 /** Reads the compose file, and writes notes for its author to stderr. */
 export async function composeAt(
   path: string,
-  flags: { readonly "env-file"?: string | undefined; readonly prune?: boolean | undefined },
+  flags: { readonly "env-file"?: string | undefined },
   groupsOfCluster?: (compose: Compose) => Promise<readonly string[]>,
 ): Promise<Compose> {
   const text = readComposeText(path);
@@ -44,10 +44,6 @@ export async function composeAt(
     const groups = await ask().catch(() => Promise.reject(error));
     compose = parseCompose(text, path, variables, (name) => groups.includes(name));
   }
-  for (const section of flags.prune ? unprunedSections(text, compose) : [])
-    say(
-      `Note: the section ${section} is empty, so --prune leaves it alone. To delete all its entries, write ${section}: []`,
-    );
   if (compose.services.some(({ transport_type }) => transport_type === "kcp")) say(`Note: ${KCP_NOTICE}.`);
   return compose;
 }

@@ -25,12 +25,14 @@ export interface Outcome {
  * Runs the steps: those about networks, devices and rules as one change set, and then the others. A step fails if its
  * subject has changed since it was read. Throws a Failure that lists the completed steps.
  * @param again the command that continues after a failure
+ * @param undo the ids of the changes that the steps may undo
  */
 export async function carryOut(
   client: Client,
   steps: readonly Step[],
   peers: readonly Peer[],
   again: string,
+  undo: readonly string[] = [],
 ): Promise<Outcome> {
   const done: string[] = [];
   const skipped: string[] = [];
@@ -48,7 +50,7 @@ export async function carryOut(
     say(texts.map((text) => `  ✓  ${text}`).join("\n"));
   };
   const ofPolicy = steps.filter(isPolicyStep).map((step) => ({ text: textOf(step) }));
-  if (ofPolicy.length > 0) await attempt(ofPolicy, () => client.applyChanges(changesOf(steps)));
+  if (ofPolicy.length > 0) await attempt(ofPolicy, () => client.applyChanges(changesOf(steps), { undo }));
   for (const step of steps.filter((one) => !isPolicyStep(one)))
     await attempt([{ text: textOf(step) }], () => send(client.ifMatch(step.present?.etag), step));
   if (skipped.length > 0) {

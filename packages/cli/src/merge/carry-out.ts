@@ -11,10 +11,10 @@ import { oneLine } from "../view/table.ts";
 import type { MergePlan, Move } from "./plan.ts";
 
 /** Throws a Failure with the exit code `partial` if the merge stops after it has changed something. */
-export async function carryOutMerge(plan: MergePlan): Promise<void> {
+export async function carryOutMerge(plan: MergePlan, undo: readonly string[]): Promise<void> {
   const { older, changes, joining, approvals, moves } = plan;
   if (changes.length > 0) {
-    await older.client.applyChanges(changes, { joining });
+    await older.client.applyChanges(changes, { joining, undo });
     say(oneLine(`Carried the configuration over to ${older.name}.`));
   }
   const waiting = [...moves];

@@ -33,7 +33,7 @@ function changeOf<const Type extends string, Value extends z.ZodType>(type: Type
 export const policyChangeSchema = z.discriminatedUnion("type", [
   changeOf("network", networkInputSchema),
   changeOf("device", deviceInputSchema).extend({
-    /** Whether to accept a revoked key. Default: false. */
+    /** Whether to accept a revoked key, and the rules that name a deleted device with this name. Default: false. */
     reinstate: z.boolean().optional(),
     /** The file that another cluster has issued to the device. */
     issued_file: deviceOperations.recordDeviceFile.body.optional(),
@@ -92,6 +92,11 @@ function untilFirstRefusal(given: unknown, context: z.RefinementCtx): unknown {
 export const policyChangesSchema = z.preprocess(untilFirstRefusal, z.array(policyChangeSchema).max(MAX_CHANGES));
 
 const undoneChangeSchema = z.object({
+  /** The change's id in the history. An agent of 0.8 sends none. */
+  id: z.string().optional(),
+  /** The id of the command that made the change. */
+  batch_id: z.string().optional(),
+  summary: z.string().optional(),
   type: z.string(),
   name: z.string(),
   action: z.enum(["deleted", "restricted"]),
@@ -137,7 +142,7 @@ export type ChangeEffects = z.infer<typeof effectsSchema>;
 const outcomeSchema = z.object({
   /** The number of changes that differ from the present state. */
   changed: z.int(),
-  /** Covers the time since the caller's last `arctic compose apply`, and at most the last 30 days. */
+  /** A set is stored only if its `undo` names all of these. */
   undoes: z.array(undoneChangeSchema),
 });
 export type ChangeSetOutcome = z.infer<typeof outcomeSchema>;
@@ -157,6 +162,8 @@ export const changeSetOperations = {
     body: z.strictObject({
       changes: policyChangesSchema,
       joining,
+      /** The ids of the deletions and restrictions that the set may undo, or `all`. */
+      undo: z.array(z.string().max(64)).max(MAX_RECORDS).optional(),
       /** The caller's signed records. The agent's `SIGNATURE_NEEDED` has the facts for signing them. */
       records: z.array(z.unknown()).max(MAX_RECORDS).optional(),
     }),
@@ -170,7 +177,7 @@ export const changeSetOperations = {
     body: z.strictObject({
       changes: policyChangesSchema,
       joining,
-      /** The revision of the policy from which the caller's file was exported. It limits `undoes`. */
+      /** Has no effect. The CLI of 0.8 sends it. */
       revision: instant.optional(),
     }),
   },

@@ -183,7 +183,7 @@ export const deviceInputSchema = z.strictObject({
     .max(MOST.routes)
     .optional(),
   groups: z.array(policyName).max(MOST.groups).optional(),
-  /** A time with its offset, a date (meaning the end of that day in UTC), or `never`. */
+  /** A time with its offset, a date (meaning the end of that day in UTC), or `never`. Required if the device has an expiry. */
   expires_at: readBy(readExpiry, z.iso.datetime().optional()).optional(),
   description: policyDescription,
   // Each of these overrides the cluster's default.
@@ -287,7 +287,7 @@ export const deviceOperations = {
     method: "PUT",
     path: "/v1/devices/{name}",
     summary: "Adds a device, or replaces the device with that name",
-    /** Whether to accept a revoked key. Default: only if the request adds the device. */
+    /** Whether to accept a revoked key, and the rules that name a deleted device with this name. Default: false. */
     query: z.strictObject({ reinstate: z.enum(["true", "false"]).optional() }),
     body: deviceInputSchema,
     reply: deviceWithTunnelSchema.extend({ reinstated: revokedKeySchema.optional() }),

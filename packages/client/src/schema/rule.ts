@@ -37,7 +37,7 @@ export const ruleInputSchema = z.strictObject({
    * empty list removes the exceptions.
    */
   except: z.array(readBy(readException, z.string())).max(MOST.selectors).optional(),
-  /** Such as `tcp/80,443`, `udp/5000-5100`, `https` or `ping`. Absent or `all`: every protocol. */
+  /** Such as `tcp/80,443`, `udp/5000-5100`, `https` or `ping`. Absent or `all`: every protocol. Required if the rule has ports. */
   ports: readBy(readPortList, z.array(z.string()).min(1).max(MOST.ports).optional()).optional(),
   /** If false, the rule's TCP traffic bypasses the proxy and crosses the tunnel unchanged. Default: true. */
   proxy: yesOrNo.optional(),

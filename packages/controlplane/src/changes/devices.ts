@@ -1,6 +1,6 @@
 /** Plans a change set's devices. A new device that gets the key of a deleted device is that device, renamed. */
 
-import { type DeviceInput, type PolicyChange, type RevokedKey, valueOfDevice } from "@arctic/client/schema";
+import { type DeviceInput, valueOfDevice } from "@arctic/client/schema";
 import { bytesFromBase64url, type PeerId } from "@arctic/core";
 import {
   type Device,
@@ -15,7 +15,6 @@ import { type Fault, fault, faultText } from "@arctic/core/faults";
 import { Refusal } from "../base/refusal.ts";
 import { reservedAddresses } from "../checks/address-reuse.ts";
 import { enrolledDeviceNamed, knownDevicesOf } from "../devices/enrolled.ts";
-import { clientNames } from "../records/client-names.ts";
 import { deviceServiceOf } from "../records/device-service.ts";
 import type { RecordView } from "../records/view.ts";
 import { type Draft, deviceRangeOf, type Edit, written } from "../resources/draft.ts";
@@ -50,7 +49,6 @@ export function planDevices(
   return paired.map(({ change, before }) => {
     const { name, value: input } = change;
     if (input === null) return { change, before: renamed.has(before) ? undefined : before, facts: {} };
-    const isReinstated = revocationToLift(peer, change) !== undefined;
     const address = input.address ?? before?.address ?? newAddress(name, input);
     const value = valueOfDevice(input, address);
     const after = { ...value, name };
@@ -68,7 +66,7 @@ export function planDevices(
       needsWrite({ policy }, `device:${name}`, before && signedPartOf(before), signed);
     if (!isWritten) return { change, before, after, facts: undefined };
     const facts = { address, suspension, issued_file: renames && issuedFileOf(policy, renames) };
-    const reinstates = isReinstated || keysInUse.has(input.public_key);
+    const reinstates = change.reinstate === true || keysInUse.has(input.public_key);
     return { change, before, after, facts, reinstates, renames: renames?.name };
   });
 }
@@ -106,25 +104,6 @@ export function issuedFileOf(policy: Policy, device: Device): NonNullable<Planne
   const { public_key, address, gateway_key, endpoint, routes, dns, search_domains, mtu } = issued;
   const lists = { routes: [...routes], dns: [...dns], search_domains: [...search_domains] };
   return { public_key, address, gateway_key, endpoint, ...lists, mtu };
-}
-
-/** Returns the revocation of the change's key, if there is one. Throws Refusal unless the change reinstates that key. */
-export function revocationToLift(
-  peer: RecordView,
-  { name, value, reinstate }: Extract<PolicyChange, { type: "device" }>,
-): RevokedKey | undefined {
-  const { policy, node } = peer;
-  const found = policy.revokedKeys.get(value?.public_key ?? "");
-  if (found === undefined) return undefined;
-  const revoked = { ...found, revoked_by_name: clientNames(node).get(found.revoked_by) };
-  if (reinstate === true) return revoked;
-  const verb = policy.devices.some((device) => device.name === name) ? "update" : "add";
-  throw new Refusal(
-    "KEY_REVOKED",
-    `this key of the device ${revoked.device} was revoked at ${revoked.revoked_at} by ${revoked.revoked_by_name ?? revoked.revoked_by}: ` +
-      `use a new key, or reinstate it with arctic devices ${verb} ${name} --public-key`,
-    revoked,
-  );
 }
 
 export function gatewayFault(peer: RecordView, id: PeerId): Fault | undefined {

@@ -1,6 +1,5 @@
 /** Plans a change set's networks and rules. Both are signed under the networks' first names. */
 
-import { droppedRestriction } from "@arctic/client/internal";
 import { valueOfNetwork, valueOfRule } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import type { NamedServer } from "@arctic/core/access";
@@ -102,12 +101,6 @@ export function planRules(
     const { name } = change;
     if (change.value === null) return { change, before, facts: {} };
     const except = change.value.except ?? before?.except?.slice();
-    const dropped = droppedRestriction("rule", before, { ...change.value, except });
-    if (dropped !== undefined)
-      throw new Refusal(
-        "CONFLICT",
-        `the rule ${name} has the field ${dropped}, which this request omits: repeat the field, or set it to "never"`,
-      );
     const opens_gateways = opensGateways(access, { ...change.value, name }, before) || undefined;
     const value = {
       ...valueOfRule({ ...change.value, except, opens_gateways }),

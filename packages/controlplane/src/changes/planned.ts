@@ -1,12 +1,14 @@
 /** The types that the planners of networks, devices, failovers and rules share. */
 
-import type { PolicyChange } from "@arctic/client/schema";
+import type { Change, PolicyChange } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import type { PeerId } from "@arctic/core";
 import type { Device, Policy } from "@arctic/core/access";
 import { Refusal } from "../base/refusal.ts";
 import { forbiddenRangeText } from "../checks/refusals.ts";
+import type { Requester } from "../history/closings.ts";
 import type { RecordView } from "../records/view.ts";
+import type { Draft } from "../resources/draft.ts";
 
 /** Everything that a change set is validated against. */
 export interface ChangeScene {
@@ -18,6 +20,17 @@ export interface ChangeScene {
   readonly joining: ReadonlySet<PeerId>;
   /** The devices in the caller's signed records. Another agent may have chosen their addresses. */
   readonly signedDevices: () => readonly Device[];
+  readonly requester: Requester;
+  /** The ids of the changes that the request may undo. */
+  readonly undo: readonly string[];
+  /** Returns an item's changes in this peer's history, newest first. */
+  readonly historyOf: (type: string, id: string) => readonly Change[];
+}
+
+export interface ChangePlan {
+  /** In the order of the changes. */
+  readonly planned: readonly Planned[];
+  readonly draft: Draft;
 }
 
 /** A valid change. */

@@ -9,9 +9,8 @@ import { jsonBytesOf } from "../base/json-body.ts";
 import { Refusal } from "../base/refusal.ts";
 import type { RecordView } from "../records/view.ts";
 import { written } from "../resources/draft.ts";
-import type { Planned } from "./planned.ts";
+import type { ChangePlan, Planned } from "./planned.ts";
 import { knowledgeFor, recordsFor } from "./statements.ts";
-import type { ChangePlan } from "./validate.ts";
 
 /** The records that a valid change set needs. */
 export interface Unsigned {

@@ -1,13 +1,13 @@
 /** Validates changes against the state that they would produce together. */
 
-import { valueOfDefaults } from "@arctic/client/schema";
+import { type UndoneChange, valueOfDefaults } from "@arctic/client/schema";
 import { DEVICE_DEFAULTS, deviceVersionsIn, LEVEL, levelOf, type Policy } from "@arctic/core/access";
 import { Refusal } from "../base/refusal.ts";
 import { inheritedRules } from "../checks/address-reuse.ts";
 import { capacityRefusal } from "../checks/capacity.ts";
 import { refusalsIn } from "../checks/refusals.ts";
 import { gatewaysIn } from "../host-plan/plan-from-registry.ts";
-import { type Draft, type Edit, untouched } from "../resources/draft.ts";
+import { type Edit, untouched } from "../resources/draft.ts";
 import { checkConditions } from "./conditions.ts";
 import { planDevices, planRevokedKeys } from "./devices.ts";
 import { emptyDraft } from "./empty-draft.ts";
@@ -15,19 +15,19 @@ import { planFailovers } from "./failovers.ts";
 import { etagOfDefaults, type Requested } from "./items.ts";
 import { planClusterDomain, planDomains, planServers } from "./names.ts";
 import { planNetworks, planRules } from "./networks.ts";
-import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
+import { type ChangePlan, type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
+import { checkReopenings } from "./reopenings.ts";
 import { planBlocks, planDelegation } from "./sign-in.ts";
 import { needsWrite } from "./statements.ts";
 import { planSuspensions } from "./suspensions.ts";
 
-export interface ChangePlan {
-  /** In the order of the changes. */
-  readonly planned: readonly Planned[];
-  readonly draft: Draft;
+export interface ValidPlan extends ChangePlan {
+  /** The closings that the request names, and undoes. */
+  readonly undoes: UndoneChange[];
 }
 
 /** Throws Refusal for the first change that cannot be stored. */
-export function validateChanges(scene: ChangeScene, changes: readonly Requested[]): ChangePlan {
+export function validateChanges(scene: ChangeScene, changes: readonly Requested[]): ValidPlan {
   const { peer, policy } = scene;
   const ofType = <Type extends Requested["type"]>(type: Type) =>
     changes.filter((change): change is Requested & Requested<Type> => change.type === type);
@@ -72,7 +72,8 @@ export function validateChanges(scene: ChangeScene, changes: readonly Requested[
     ofPeople,
   ].flat();
   const byChange = new Map(all.map((planned) => [planned.change, planned]));
-  return { planned: changes.map((change) => byChange.get(change) as Planned), draft };
+  const plan = { planned: changes.map((change) => byChange.get(change) as Planned), draft };
+  return { ...plan, undoes: checkReopenings(scene, plan) };
 }
 
 function onlyOne<T extends Requested>(changes: readonly T[]): readonly T[] {

@@ -1,6 +1,6 @@
-/** Keeps a device from inheriting a rule, a name or a domain that refers to the address of an earlier device. Pure. */
+/** Keeps a new item from inheriting a rule, a server or a domain that refers to an earlier device's address or name. Pure. */
 
-import { contains, type Device, networksOfDevice } from "@arctic/core/access";
+import { contains, type Device, lanNameOf, networksOfDevice, type Rule } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
 import { selectorsOf } from "@arctic/core/internal";
 import { type Draft, type Edit, type EditRefusal, itemsAfter, untouched, written } from "../resources/draft.ts";
@@ -44,6 +44,42 @@ export function* inheritedRules(draft: Draft, versions: readonly Device[]): Gene
     const { type, name, text } = inherited;
     const message = `the device ${after.name} would inherit the ${type} ${name}, which refers to ${text}: choose another address, or first change or delete that ${type}`;
     yield { edit, code: "CONFLICT", message };
+  }
+}
+
+/**
+ * Yields the edits that give an item or a group the name of a deleted device, while a rule still allows that name.
+ * @param deleted the names of the devices that have lost a key
+ * @param reinstated the devices that the request declares to be the deleted ones
+ */
+export function* inheritedNames(
+  { present, networks, devices, servers, rules }: Draft,
+  deleted: readonly string[],
+  reinstated: ReadonlySet<string>,
+): Generator<EditRefusal> {
+  const namesOf = ({ name, groups = [] }: { readonly name: string; readonly groups?: readonly string[] }) => [
+    name,
+    ...groups,
+  ];
+  const allowedBy = ({ from, to }: Rule) => [...from, ...to];
+  const vacant = new Map(deleted.flatMap((name) => [name, lanNameOf(name)].map((one) => [one, name] as const)));
+  if (vacant.size === 0) return;
+  const holders = [...present.networks, ...present.servers, ...(present.allDevices ?? []).flatMap(networksOfDevice)];
+  for (const name of holders.flatMap(namesOf)) vacant.delete(name);
+  for (const edit of [...networks, ...devices, ...servers]) {
+    if (edit.after === undefined || reinstated.has(edit.after.name)) continue;
+    const { name: own } = edit.after;
+    for (const name of namesOf(edit.after).flatMap((one) => [one, lanNameOf(one)])) {
+      if (!vacant.has(name)) continue;
+      const naming = present.rules.filter((rule) => allowedBy(rule).includes(name)).map((rule) => rule.name);
+      const rule = itemsAfter(present.rules, rules).find(
+        (one) => naming.includes(one.name) && allowedBy(one).includes(name),
+      );
+      if (rule === undefined) continue;
+      const device = vacant.get(name);
+      const message = `${own} would inherit the rule ${rule.name} from the deleted device ${device}: choose another name, or first change or delete that rule. To replace the deleted device, use arctic devices add ${device} --reinstate (in the API: reinstate)`;
+      yield { edit, code: "CONFLICT", message };
+    }
   }
 }
 

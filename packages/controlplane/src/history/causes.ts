@@ -67,7 +67,8 @@ function recordBehind(
   const { revocation, rename, peer, hasPolicy, signatures } = arrivalOf(arrived);
   const decision = (kind: string, about: string) => registry.live(kind).find((one) => subjectOf(one.id) === about);
   const isNew = (one: SignedRecord | undefined) => one !== undefined && (signatures?.has(one.signature) ?? true);
-  const newlyInForce = (...subjects: string[]) => subjects.map((subject) => policy.recordOf(subject)).find(isNew);
+  const newlyInForce = (...subjects: string[]) =>
+    subjects.flatMap((subject) => [policy.recordOf(subject), ...policy.mergedRecordsOf(subject)]).find(isNew);
   // A removal may void a subject's latest version, and so bring a record into force that arrived earlier.
   const indirect = (subject: string) => revocation ?? (hasPolicy ? policy.recordOf(subject) : undefined);
   if (ENROLMENT_TYPES.includes(type)) return recordBehindEnrolment(settings, arrived) ?? revocation;

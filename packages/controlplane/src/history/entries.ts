@@ -31,6 +31,7 @@ import type { HistorySubject } from "./subjects.ts";
 const SKEW_NOTABLE_MS = 1_000;
 /** A client approves its own write within this time. */
 const APPROVED_WITHIN_MS = 5_000;
+const ID_CHARS = 8;
 
 /** A service's key includes its owner, because two peers may use the same service id. */
 export function historyKeyOf({
@@ -68,7 +69,8 @@ export function changeOf(key: string, subject: HistorySubject | undefined, scene
   const action = before === undefined ? "created" : after === undefined ? "deleted" : "changed";
   const difference = { type, id, owner, action, record: subject?.record, settings: after ?? before ?? {} } as const;
   const { record, revoked } = causeOf(difference, scene.peer, scene.arrived);
-  const head = headOf(`${key} ${record?.signature ?? `${subject?.settings} ${scene.before.get(key)}`}`, record, scene);
+  const changeId = changeIdOf(key, record?.signature ?? `${subject?.settings} ${scene.before.get(key)}`);
+  const head = headOf(changeId, record, scene);
   if (action === "created" && Date.parse(head.at) < Math.min(scene.since, scene.now)) return undefined;
   const nameOf = (text: string) => (isId("peer", text) ? peerName(text, scene) : (scene.clientNames.get(text) ?? text));
   const isSame = before && after && differencesOf(before, after, nameOf).length === 0;
@@ -109,7 +111,7 @@ export function approvalsIn(scene: HistoryScene): Change[] {
     if (service === undefined || !isApproved(peer.policy, service)) return [];
     const { by } = service as { readonly by?: unknown };
     const isLater = by === undefined && versionAt(approval.version) > versionAt(service.version) + APPROVED_WITHIN_MS;
-    const head = headOf(approval.signature, approval, scene);
+    const head = headOf(shortHashOf(approval.signature, ID_CHARS), approval, scene);
     if ((by !== "root" && !isLater) || Date.parse(head.at) < since) return [];
     const { name } = bodyOf(service);
     return [
@@ -118,16 +120,20 @@ export function approvalsIn(scene: HistoryScene): Change[] {
   });
 }
 
-/** `identity` is a string that is unique to this change, and the same on every peer. */
+/** Returns the id of a subject's change, which is the same on every peer. `cause` is the signature of its record. */
+export function changeIdOf(key: string, cause: string): string {
+  return shortHashOf(`${key} ${cause}`, ID_CHARS);
+}
+
 function headOf(
-  identity: string,
+  id: string,
   cause: SignedRecord | undefined,
   scene: HistoryScene,
 ): Pick<Change, "id" | "at" | "signed_at" | "by" | "by_name" | "batch"> {
   const at = cause === undefined ? scene.now : timeOf(cause, scene);
   const signedAt = cause === undefined ? at : versionAt(cause.version);
   return {
-    id: shortHashOf(identity, 8),
+    id,
     at: rfc3339FromMs(at),
     signed_at: signedAt === at ? undefined : rfc3339FromMs(signedAt),
     ...authorOf(cause, scene),
@@ -206,6 +212,7 @@ export function gapsRevealedBy(arrived: readonly SignedRecord[], policy: Policy,
     if (versionAt(record.version) < now - LIMITS.retentionMs) return [{ from: 0, until }];
     const isSameCommand = batchOf(record) !== undefined && batchOf(record) === batchOf(inForce);
     if (record.version >= inForce.version || isSameCommand) return [];
+    if (policy.mergedRecordsOf(subject).some(({ signature }) => signature === record.signature)) return [];
     // A discarded version was never part of this peer's configuration.
     const { discarded = [] } = policy.conflicts.find((conflict) => conflict.subject === subject) ?? {};
     if (discarded.some(({ changed_at }) => Date.parse(changed_at) === versionAt(record.version))) return [];

@@ -31,8 +31,8 @@ export interface RollbackPlan extends Plan {
 }
 
 /**
- * Removes revoked keys from the steps that undo `changes`. A deleted device stays deleted, and a device with a new key
- * keeps it.
+ * Removes revoked keys from the steps that undo `changes`. A deleted device stays deleted, and a device that has replaced it
+ * stays as it is. A device with a new key keeps that key.
  * @param changes newest first
  */
 export function withoutRevokedKeys(
@@ -45,6 +45,9 @@ export function withoutRevokedKeys(
   const notes: string[] = [];
   const warnings: string[] = [];
   const skipped: Step[] = [];
+  const deletionByName = new Map(
+    steps.flatMap((step) => (step.type === "device" && !step.wanted ? [[step.present?.settings.name, step]] : [])),
+  );
 
   const kept = steps.flatMap((step): Step[] => {
     const { type, present, wanted } = step;
@@ -65,7 +68,11 @@ export function withoutRevokedKeys(
       return [{ ...step, reinstates: true }];
     }
     if (present === undefined) {
-      notes.push(`the device ${name} is not restored: ${skippedDeviceText(name, revocation)}`);
+      notes.push(
+        deletionByName.has(name)
+          ? `the device ${name} stays as it is: the key of the earlier device with this name ${revocationText(revocation)}`
+          : `the device ${name} is not restored: ${skippedDeviceText(name, revocation)}`,
+      );
       skipped.push(step);
       return [];
     }
@@ -81,17 +88,20 @@ export function withoutRevokedKeys(
   const revokedNames = new Set(revokedKeys.flatMap(({ device }) => [device, lanNameOf(device)]));
   const isAbsent = (selector: string) =>
     selectsAny(absent, selector) || (revokedNames.has(selector) && access.select(selector).networks.length === 0);
-  const narrowed = kept.map((step) => {
-    if (step.type !== "rule" || step.wanted === undefined || !isChanging(step)) return step;
-    const rule = step.wanted as Settings & Rule;
-    const wanted = withoutAbsentDevices(rule, access, isAbsent);
-    if (wanted !== rule) notes.push(`the rule ${rule.name}: ${narrowedRuleText(rule, wanted)}`);
-    // An agent accepts no new exception that lies in neither side.
-    const kept = (step.present?.settings as Partial<Rule> | undefined)?.except;
-    const idle = wanted?.except?.filter((one) => !kept?.includes(one) && isIdle(one, wanted, access)) ?? [];
-    if (idle.length > 0) notes.push(`the rule ${rule.name}: ${idleText(idle)}`);
-    return { ...step, wanted: wanted && narrowedRule(wanted, (one) => !idle.includes(one)) };
-  });
+  const spared = new Set(skipped.map(({ wanted }) => deletionByName.get(wanted?.name)));
+  const narrowed = kept
+    .filter((step) => !spared.has(step))
+    .map((step) => {
+      if (step.type !== "rule" || step.wanted === undefined || !isChanging(step)) return step;
+      const rule = step.wanted as Settings & Rule;
+      const wanted = withoutAbsentDevices(rule, access, isAbsent);
+      if (wanted !== rule) notes.push(`the rule ${rule.name}: ${narrowedRuleText(rule, wanted)}`);
+      // An agent accepts no new exception that lies in neither side.
+      const kept = (step.present?.settings as Partial<Rule> | undefined)?.except;
+      const idle = wanted?.except?.filter((one) => !kept?.includes(one) && isIdle(one, wanted, access)) ?? [];
+      if (idle.length > 0) notes.push(`the rule ${rule.name}: ${idleText(idle)}`);
+      return { ...step, wanted: wanted && narrowedRule(wanted, (one) => !idle.includes(one)) };
+    });
   return { steps: narrowed, notes, warnings };
 }
 

@@ -11,6 +11,7 @@ import type { State, Subject } from "../resources/state.ts";
 import { keyOf, settingsOf } from "../resources/state.ts";
 import type { ResourceType } from "../resources/table.ts";
 import { resourceOf } from "../resources/table.ts";
+import { lineagesOf } from "./lineages.ts";
 import { type KeyFacts, type RollbackPlan, withoutRevokedKeys } from "./rollback-keys.ts";
 
 /**
@@ -34,9 +35,12 @@ export function rollbackPlan(
   const notes: string[] = [];
   const keptServices = new Set<string>();
 
-  for (const [key, own] of Map.groupBy(changes.toReversed(), ({ type, subject_id: id }) => keyOf({ type, id }))) {
-    const { type, subject_id: id, name, before, was_unproxied } = own[0] as Change;
-    const present = presentByKey.get(key);
+  for (const own of lineagesOf(changes)) {
+    const { type, name, before, was_unproxied } = own[0] as Change;
+    const last = own.at(-1) as Change;
+    // Another device may have the name of a deleted device by now.
+    const id = type === "device" && last.after === undefined ? `deleted ${last.id}` : last.subject_id;
+    const present = presentByKey.get(keyOf({ type, id }));
     if (type === "peer" && present !== undefined && before !== undefined) {
       // A replacement is never undone, so the new host keeps the name and the settings that it has inherited.
       const isHeir = peers.some((peer) => isEnded(peer) && successor(peer.id) === id);
@@ -46,7 +50,7 @@ export function rollbackPlan(
       const lasting = own.filter(({ action }) => type !== "peer" || action !== "changed");
       notes.push(...lasting.map(({ summary }) => `not undone: ${summary}`));
     } else if (resourceOf(type)?.isLock) {
-      if (present !== undefined) notes.push(`not undone: ${own.at(-1)?.summary}`);
+      if (present !== undefined) notes.push(`not undone: ${last.summary}`);
       else if (before !== undefined) want(type, id, settingsOf(type as ResourceType, { ...before, name: id }));
     } else {
       const wanted = before && withPeersMapped({ ...before, ...(was_unproxied && { proxy: false }) }, successor);

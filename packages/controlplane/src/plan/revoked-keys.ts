@@ -17,7 +17,7 @@ export function skippedDeviceText(name: string, revocation: Revocation): string 
   // Print standard base64: a base64url key may begin with a hyphen, and would be read as a flag.
   const base64Key = `${revocation.public_key.replaceAll("-", "+").replaceAll("_", "/")}=`;
   return (
-    `its key ${revocationText(revocation)}, and stays locked out. For a new key, run: arctic devices add ${name} --peer GATEWAY. ` +
+    `its key ${revocationText(revocation)}, and stays locked out. For a new key, run: arctic devices add ${name} --peer GATEWAY --reinstate. ` +
     `If the old key is safe, add --public-key=${base64Key}`
   );
 }

@@ -66,8 +66,12 @@ export function ruleGrants(before: Rule, after: Rule, access: Access): boolean {
   const addressesOf = (side: readonly string[]) => side.flatMap((selector) => access.select(selector).addresses);
   const isWider = (side: "from" | "to") => {
     const allowed = addressesOf(before[side]);
-    const added = addressesOf(after[side].filter((selector) => !before[side].includes(selector)));
-    return added.some((cidr) => !allowed.some((outer) => contains(outer, cidr)));
+    const added = after[side].filter((selector) => !before[side].includes(selector));
+    return (
+      // An empty group grants access once it has a member.
+      added.some((selector) => addressesOf([selector]).length === 0) ||
+      addressesOf(added).some((cidr) => !allowed.some((outer) => contains(outer, cidr)))
+    );
   };
   const portsOf = (...rules: Rule[]) =>
     JSON.stringify(joinPorts(rules.map(({ ports }) => ports?.flatMap((text) => parsePorts(text) ?? []))));

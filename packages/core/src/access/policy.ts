@@ -168,10 +168,13 @@ export class Policy {
     this.#cluster = cluster.id;
     this.#loggedKeys = loggedKeysIn(registry.live(DEVICE_LOG));
     const records = registry.live("policy").filter((record) => !isShadow(record));
-    const edits = editsFrom(records.sort(byPrecedence), cluster.clients);
+    const edits = withProxyNotes(editsFrom(records.sort(byPrecedence), cluster.clients));
     this.#names = new Versions(edits.filter(({ subject }) => subject.startsWith("name:")));
-    this.#versions = new Versions(edits.filter(({ record }) => this.#hasTrueNames(record)));
-    this.#inForce = edits.filter((edit) => this.#versions.inForce(edit.subject) === edit);
+    const truthful = edits.filter(({ record }) => this.#hasTrueNames(record));
+    this.#versions = new Versions(truthful, isValidMerge);
+    this.#inForce = edits.flatMap(
+      (edit) => (this.#versions.winnerOf(edit.subject) === edit && this.#versions.inForce(edit.subject)) || [],
+    );
     this.suspensions = suspensionsIn(edits, this.#versions);
     const networks = this.#valuesOf("network:", networkShape);
     const names = presentNames(networks, (first) => this.namesOf(first));
@@ -182,12 +185,7 @@ export class Policy {
     this.servers = this.#valuesOf("server:", serverShape, isDnsName).sort(byName);
     const serverByMark = new Map(this.servers.map(({ name }) => [markedServer(name), name]));
     this.rules = this.#valuesOf("rule:", ruleShape)
-      .map((rule) =>
-        withNames(
-          this.#isUnproxied(this.#versions.inForce(`rule:${rule.name}`)) ? { ...rule, proxy: false } : rule,
-          names,
-        ),
-      )
+      .map((rule) => withNames({ ...rule, ...overridesIn(this.#versions.inForce(`rule:${rule.name}`)) }, names))
       .map((rule) => withNames(rule, serverByMark))
       .map((rule) => ({ ...rule, to: [...new Set(rule.to.map((one) => this.#presentSelector(one, rule)))] }))
       .sort(byName);
@@ -272,11 +270,16 @@ export class Policy {
     return this.#versions.winnerOf(subject)?.record;
   }
 
+  /** The concurrent records whose fields a subject has. Empty unless there are several. */
+  mergedRecordsOf(subject: string): LiveRecord[] {
+    return this.#versions.mergedInto(subject).map(({ record }) => record);
+  }
+
   /** The subjects with a discarded version, in the order of their names. */
   get conflicts(): readonly Conflict[] {
     this.#conflicts ??= this.#versions
       .conflicts((edit) => ({
-        ...((this.#isUnproxied(edit) ? { proxy: false } : overridesIn(edit)) as JsonObject),
+        ...(overridesIn(edit) as JsonObject),
         ...aboutIn(edit.subject, edit.record.body),
       }))
       .filter(({ subject }) => !subject.startsWith(SUSPENSION_PREFIX))
@@ -377,13 +380,6 @@ export class Policy {
     return { isBlocked: (id) => blocked.has(id), isKeyTaken: (key) => keys.has(key) || this.hasEnded(key) };
   }
 
-  #isUnproxied(rule: Edit | undefined): boolean {
-    if (rule === undefined || !rule.subject.startsWith("rule:")) return false;
-    return this.#versions
-      .editsOf(rule.subject.replace("rule:", "proxy:"))
-      .some(({ record }) => canonicalJson(record.body) === canonicalJson(policyBody(noProxyValue(rule.record))));
-  }
-
   #valuesOf<T>(prefix: string, shape: Shape<T>, isValidName = isName): (T & Authored & { name: string })[] {
     return this.#inForce.flatMap((edit) => {
       const name = edit.subject.slice(prefix.length);
@@ -394,8 +390,37 @@ export class Policy {
   }
 }
 
-/** The settings that a device's record has beside its value. */
-function overridesIn(edit: Edit | undefined): DeviceSettings {
+/** Copies the setting of each `proxy:` record into the version of the rule that it names, so that both are merged together. */
+function withProxyNotes(edits: readonly Edit[]): readonly Edit[] {
+  const textOf = (subject: string, body: JsonObject) => `${subject.slice(subject.indexOf(":"))} ${canonicalJson(body)}`;
+  const signed = new Set(
+    edits.flatMap(({ subject, record }) => (subject.startsWith("proxy:") ? textOf(subject, record.body) : [])),
+  );
+  if (signed.size === 0) return edits;
+  return edits.map((edit) => {
+    const { subject, record } = edit;
+    const isUnproxied = subject.startsWith("rule:") && signed.has(textOf(subject, policyBody(noProxyValue(record))));
+    return isUnproxied ? { ...edit, record: { ...record, body: { ...record.body, proxy: false } } } : edit;
+  });
+}
+
+const SHAPE_BY_TYPE: Readonly<Record<string, Shape<unknown>>> = {
+  network: networkShape,
+  device: deviceShape,
+  rule: ruleShape,
+  server: serverShape,
+  domain: domainShape,
+};
+
+function isValidMerge(subject: string, value: unknown): boolean {
+  const [type = ""] = subject.split(":");
+  if (Object.hasOwn(SHAPE_BY_TYPE, type)) return hasShape(SHAPE_BY_TYPE[type] as Shape<unknown>, value);
+  return subject === DEVICE_DEFAULTS || (subject === DELEGATION && hasShape(delegationShape, value));
+}
+
+/** The settings that the record of a device or a rule has beside its value. */
+function overridesIn(edit: Edit | undefined): DeviceSettings & Pick<Rule, "proxy"> {
+  if (edit?.subject.startsWith("rule:") && edit.record.body.proxy === false) return { proxy: false };
   return edit?.subject.startsWith("device:") ? deviceSettingsFrom(edit.record.body.file) : {};
 }
 

@@ -51,10 +51,11 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
   const present = withMembers(policy, { ...state, peers, access });
   const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target: entry.id });
   const set = changesOf(steps);
+  const entries = entriesOf(changes);
   const act = async (): Promise<void> => {
     const batch = createBatch("rollback");
-    if (set.length > 0)
-      await request("POST", "/v1/access/changes", { headers: { "x-arctic-batch": batch }, body: { changes: set } });
+    const body = { changes: set, undo: entries.map(({ id }) => id) };
+    if (set.length > 0) await request("POST", "/v1/access/changes", { headers: { "x-arctic-batch": batch }, body });
     for (const step of steps.filter((one) => !isPolicyStep(one))) await send(step, batch);
   };
   const effects = set.length === 0 ? [] : await effectsOf(...set);
@@ -63,7 +64,7 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
   return {
     title: steps.length === 0 ? "There is nothing to undo" : "Undo this change and all later ones?",
     lines: [
-      ...(steps.length === 0 ? [] : summaryOf(entriesOf(changes).length, entry, steps, granting.length)),
+      ...(steps.length === 0 ? [] : summaryOf(entries, entry, steps, granting.length)),
       ...warnings.map((warning) => `Warning: ${warning}`),
       ...notes,
       ...effects.slice(0, SHOWN_EFFECTS),
@@ -77,7 +78,13 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
 }
 
 /** Counts the steps by their effect, such as `Deletes 2 rules and 1 device.` */
-function summaryOf(entryCount: number, { at }: HistoryEntry, steps: readonly Step[], grantCount: number): string[] {
+function summaryOf(
+  entries: readonly HistoryEntry[],
+  { at }: HistoryEntry,
+  steps: readonly Step[],
+  grantCount: number,
+): string[] {
+  const authors = new Intl.ListFormat("en-GB").format(new Set(entries.map(({ by_name }) => by_name)));
   const stepsByVerb = Map.groupBy(steps, ({ present, wanted }) =>
     present === undefined ? "Restores" : wanted === undefined ? "Deletes" : "Changes",
   );
@@ -88,7 +95,7 @@ function summaryOf(entryCount: number, { at }: HistoryEntry, steps: readonly Ste
     return `${verb} ${new Intl.ListFormat("en-GB").format(subjects)}.`;
   });
   return [
-    `Undoes ${countText(entryCount, "change")}, made since ${timeText(at)}.`,
+    `Undoes ${countText(entries.length, "change")}, made since ${timeText(at)} by ${authors}.`,
     ...effects,
     grantCount === 0
       ? "No step grants access."

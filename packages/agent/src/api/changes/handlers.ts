@@ -1,18 +1,17 @@
 /** Validates change sets, and stores each of them in one transaction. */
 
 import type { ChangeSetOutcome, PolicyChange } from "@arctic/client/schema";
-import type { State } from "@arctic/controlplane";
-import { apply, resourceOf } from "@arctic/controlplane";
+import { ALL_CHANGES, apply, resourceOf } from "@arctic/controlplane";
 import {
   effectsAt,
+  type Planned,
   type Requested,
   stateOfPolicy,
   stepsOfPlan,
   type Unsigned,
-  undoneBy,
   unsignedSetOf,
 } from "@arctic/controlplane/agent";
-import type { PeerId, SignedRecord } from "@arctic/core";
+import type { SignedRecord } from "@arctic/core";
 import { decisionsInBody } from "../access/decision.ts";
 import { checkLicense } from "../access/license-state.ts";
 import { throwIfRejected } from "../http/refusals.ts";
@@ -23,13 +22,15 @@ import { signedSetOf } from "./signed-set.ts";
 export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> = {
   checkChanges: async (call) => {
     await announcementsFor(call, call.body.changes);
-    const { outcome, before, after } = validated(call, call.body.joining, []);
+    const { outcome, planned } = validated(call, [ALL_CHANGES], []);
+    const before = stateOfPolicy(call.peer().policy);
+    const after = apply(before, stepsOfPlan(before, planned));
     return reply({ ...outcome, effects: effectsAt(call.peer(), before, after, call.context.clock.now()) });
   },
   applyChanges: async (call) => {
     await announcementsFor(call, call.body.changes);
     const attached = decisionsInBody(call.peer(), call.caller, call.body.records);
-    const { outcome, unsigned } = validated(call, call.body.joining, attached ?? []);
+    const { outcome, unsigned } = validated(call, call.body.undo, attached ?? []);
     if (outcome.changed > 0)
       throwIfRejected(call.peer().feed({ type: "decide", records: signedSetOf(call, unsigned, attached) }));
     return reply(outcome, { changed: outcome.changed });
@@ -39,28 +40,20 @@ export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> 
 /** Runs every check that does not depend on signatures. Throws Refusal. */
 function validated(
   call: Call<"applyChanges"> | Call<"checkChanges">,
-  joining: readonly PeerId[] | undefined,
+  undo: readonly string[] | undefined,
   signed: readonly SignedRecord[],
-): { outcome: ChangeSetOutcome; unsigned: Unsigned; before: State; after: State } {
+): { outcome: ChangeSetOutcome; unsigned: Unsigned; planned: readonly Planned[] } {
   const peer = call.peer();
   const changes = call.body.changes.map((change): Requested => {
     const { if_match, if_new } = change as { readonly if_match?: string; readonly if_new?: boolean };
     return { ...change, conditions: { if_match, if_none_match: if_new === true ? "*" : undefined } };
   });
-  const plan = planChanges(call, changes, { joining, signed: () => signed });
+  const plan = planChanges(call, changes, { joining: call.body.joining, undo, signed: () => signed });
   const changed = plan.planned.filter(({ facts }) => facts !== undefined);
   if (changed.some(({ change }) => !removesAccess(change)))
     checkLicense(peer, { license: "needed", effect: "write" }, call.caller);
-  const before = stateOfPolicy(peer.policy);
-  const steps = stepsOfPlan(before, plan.planned);
-  const after = apply(before, steps);
-  const revision = "revision" in call.body ? call.body.revision : undefined;
-  const undoes = undoneBy(peer, steps, after, {
-    client: call.caller?.clientId,
-    revision,
-    now: call.context.clock.now(),
-  });
-  return { outcome: { changed: changed.length, undoes }, unsigned: unsignedSetOf(peer, plan), before, after };
+  const outcome = { changed: changed.length, undoes: plan.undoes };
+  return { outcome, unsigned: unsignedSetOf(peer, plan), planned: plan.planned };
 }
 
 function removesAccess({ type, value }: PolicyChange): boolean {

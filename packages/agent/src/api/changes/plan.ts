@@ -1,9 +1,11 @@
 /** Gathers what the validation of a change set needs from a request. Every write of the policy's items starts here. */
 
-import type { PolicyChange } from "@arctic/client/schema";
-import { type ChangePlan, type ChangeScene, type Requested, validateChanges } from "@arctic/controlplane/agent";
+import type { Change, PolicyChange } from "@arctic/client/schema";
+import { batchFrom } from "@arctic/controlplane";
+import { type ChangeScene, type Requested, type ValidPlan, validateChanges } from "@arctic/controlplane/agent";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { deviceVersionsIn } from "@arctic/core/access";
+import type { HistoryStore } from "../../storage/history/history-store.ts";
 import type { Call } from "../resources/context.ts";
 import { openTickets } from "../tickets/open-tickets.ts";
 
@@ -13,14 +15,16 @@ interface Extras {
   readonly joining?: readonly PeerId[] | undefined;
   /** The records that the caller has signed for the request. */
   readonly signed?: () => readonly SignedRecord[];
+  readonly undo?: readonly string[] | undefined;
 }
 
 /** Throws Refusal for the first change that cannot be stored. */
-export function planChanges(call: Request, changes: readonly Requested[], extras: Extras = {}): ChangePlan {
+export function planChanges(call: Request, changes: readonly Requested[], extras: Extras = {}): ValidPlan {
   return validateChanges(sceneOf(call, extras), changes);
 }
 
-function sceneOf({ peer: getPeer, context }: Request, { joining = [], signed = () => [] }: Extras): ChangeScene {
+function sceneOf({ peer: getPeer, context, caller }: Request, extras: Extras): ChangeScene {
+  const { joining = [], signed = () => [], undo = [] } = extras;
   const peer = getPeer();
   let invited: ReadonlySet<string> | undefined;
   return {
@@ -32,7 +36,19 @@ function sceneOf({ peer: getPeer, context }: Request, { joining = [], signed = (
       return invited;
     },
     signedDevices: () => deviceVersionsIn(signed().flatMap((record) => (isTombstone(record) ? [] : record))),
+    requester: { client: caller?.clientId, command: batchFrom(caller?.batch)?.command },
+    undo,
+    historyOf: (type, id) => changesIn(context.history, type, id),
   };
+}
+
+/** If the history cannot be read, the validation relies on the records alone, and refuses more. */
+function changesIn(history: HistoryStore, type: string, id: string): Change[] {
+  try {
+    return history.changesOf(type, id);
+  } catch {
+    return [];
+  }
 }
 
 /** A gateway adds its data plane to its record some seconds after it has joined. */

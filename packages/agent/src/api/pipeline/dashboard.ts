@@ -1,3 +1,4 @@
+import { createBatch } from "@arctic/client/internal";
 import { type DashboardSessionReply, signInSchema } from "@arctic/client/schema";
 import {
   createRequestId,
@@ -54,7 +55,7 @@ export async function signedForBrowser(
       ttlSeconds: operation.format === "event_stream" ? STREAM_TTL_SECONDS : REQUEST_TTL_SECONDS,
       request: requestDigest(method, path + search, body),
       peer: wantedPeer(headers) ?? (operation.isAboutItself ? context.peer()?.identity.peerId : undefined),
-      batch: headers.get("x-arctic-batch") ?? undefined,
+      batch: headers.get("x-arctic-batch") ?? createBatch("dashboard"),
       ...(scopes === undefined ? {} : { scopes }),
     },
     now,

@@ -1,16 +1,8 @@
 import type { AccessStatus, Grant } from "@arctic/client/schema";
 import { grantOf, type ServiceWrite, withApproval } from "@arctic/client/signing";
-import {
-  bodyOf,
-  checkConditions,
-  isApproved,
-  latestOf,
-  liveServices,
-  needsWrite,
-  Refusal,
-} from "@arctic/controlplane/agent";
+import { bodyOf, checkConditions, isApproved, liveServices, needsWrite, Refusal } from "@arctic/controlplane/agent";
 import type { ServiceId } from "@arctic/core";
-import { rfc3339FromMs } from "@arctic/core";
+import { rfc3339FromMs, versionAt } from "@arctic/core";
 import { APPROVALS_REQUIRED, type Approval, isFollower, levelOf } from "@arctic/core/access";
 import { delegatedGroups } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -108,7 +100,9 @@ export function accessStatusOf(peer: LocalPeer): AccessStatus {
     peers_without_change_sets: [],
     delegated_groups: peer.policy.delegation && delegatedGroups(peer.policy.delegation),
     empty_groups: groupsInRules.filter((group) => !withMembers.has(group)).sort(),
-    revision: rfc3339FromMs(latestOf(peer.node.registry.live("policy"))),
+    revision: rfc3339FromMs(
+      peer.node.registry.live("policy").reduce((latest, { version }) => Math.max(latest, versionAt(version)), 0),
+    ),
     faults: conflictFaults(peer),
   };
 }

@@ -14,7 +14,7 @@ import {
   type RecordView,
   Refusal,
   refuseIfEnrolled,
-  revocationToLift,
+  revocationOf,
 } from "@arctic/controlplane/agent";
 import type { Device as DeviceValue } from "@arctic/core/access";
 import type { DeviceReport } from "@arctic/dataplane";
@@ -51,10 +51,8 @@ export const deviceHandlers: Pick<
     const { name } = call.params;
     const change = { type: "device", name, value: call.body } as const;
     await announcementsFor(call, [change]);
-    const peer = call.peer();
-    const isNew = !peer.policy.devices.some((device) => device.name === name);
-    const reinstate = call.query.reinstate === undefined ? isNew : call.query.reinstate === "true";
-    const reinstated = reinstate ? revocationToLift(peer, { ...change, reinstate }) : undefined;
+    const reinstate = call.query.reinstate === "true";
+    const reinstated = revocationOf(call.peer(), call.body.public_key);
     enactChange(call, { ...change, reinstate });
     return reply({ ...withTunnel(call), reinstated });
   },

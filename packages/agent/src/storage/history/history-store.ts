@@ -132,6 +132,14 @@ export class HistoryStore {
       .map((row) => ({ change: JSON.parse(String(row.document)), position: [Number(row.at), Number(row.sequence)] }));
   }
 
+  /** Returns the changes of one subject, newest first. */
+  changesOf(type: string, subject: string): Change[] {
+    return this.#database
+      .prepare("SELECT document FROM change WHERE subject = ? AND type = ? ORDER BY at DESC, sequence DESC")
+      .all(subject, type)
+      .map(({ document }) => JSON.parse(String(document)));
+  }
+
   /** Returns the gaps, newest first. Gaps beyond the newest {@link MAX_GAPS} are merged into one. */
   gaps(): Gap[] {
     const rows = this.#database.prepare("SELECT document FROM change WHERE subject = ? AND type = ?").all(GAP, GAP);

@@ -4,6 +4,7 @@ import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { planEffectLines } from "../../access/preview.ts";
 import { currentCluster, type KnownCluster, pickCluster } from "../../config/config.ts";
+import { confirmUndoing, undoFlags, undoneLines } from "../../history/undo.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { readRootKey } from "../../license/root-key.ts";
@@ -33,6 +34,7 @@ export default class ClusterMerge extends ClusterCommand {
   };
   static override flags = {
     "dry-run": Flags.boolean({ summary: "Check the merge, show its plan and change nothing." }),
+    ...undoFlags,
     "license-key": Flags.string({
       helpValue: "FILE",
       summary: "The younger cluster's key from arctic init. Its hosts then move to the older cluster's license.",
@@ -73,6 +75,7 @@ export default class ClusterMerge extends ClusterCommand {
     const plan = await readPlan();
     if (flags["dry-run"]) return this.print(flags, { ...summaryOf(plan), is_merged: false }, () => planText(plan));
     say(planText(plan));
+    const undo = await confirmUndoing(plan.undoes, flags, `Delete or rename those items in ${plan.younger.name}`);
     await confirm(oneLine(`Merge ${plan.younger.name} into ${plan.older.name}? This cannot be undone.`), flags);
     // Somebody may have removed access while the question was open.
     if (!flags.yes && JSON.stringify(summaryOf(await readPlan())) !== JSON.stringify(summaryOf(plan)))
@@ -83,7 +86,7 @@ export default class ClusterMerge extends ClusterCommand {
     const waiting = plan.moves.map(({ host }) => host);
     if (waiting.length > 0) savePeers({ ...session, cluster: config.clusters[younger.clusterId] }, waiting);
     await this.watchDeviceFiles(older.client, [...plan.older.devices, ...plan.younger.devices]);
-    await carryOutMerge(plan);
+    await carryOutMerge(plan, undo);
     await saveMembers(session, older);
     this.print(flags, { ...summaryOf(plan), is_merged: true }, () =>
       oneLine(`Merged ${plan.younger.name} into ${plan.older.name} (${plan.older.id}).`),
@@ -131,10 +134,7 @@ function planText({
   ];
   const warnings = [
     ...notes,
-    ...undoes.map(
-      ({ type, name, action, changed_by, changed_by_name = changed_by, changed_at }) =>
-        `${changed_by_name} ${action} a ${type} named ${name} in ${older.name} at ${changed_at}. The merge adds one with that name.`,
-    ),
+    ...undoneLines(undoes).map((line) => `In ${older.name}, ${line}`),
     ...(licenseKey
       ? [
           `The hosts of ${younger.name} move to the license of ${older.name}. Their old license key and backups can then no longer be used for recovery.`,

@@ -1,5 +1,6 @@
 import { dirname, isAbsolute, join } from "node:path";
 import { countText } from "@arctic/client/portable";
+import { shortNames } from "@arctic/controlplane";
 import type { License } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { unlessForbidden } from "../../access/observe.ts";
@@ -12,7 +13,7 @@ import type { Plan } from "../../compose/plan.ts";
 import { isAccessStep } from "../../compose/policy/plan.ts";
 import { accessFrom, type Prepared, prepare } from "../../compose/prepare.ts";
 import type { Compose } from "../../compose/schema.ts";
-import { isEqual, planText, planValue, stepValue, undoneLines } from "../../compose/step-text.ts";
+import { isEqual, planText, planValue, stepValue } from "../../compose/step-text.ts";
 import {
   composeAt,
   composePath,
@@ -22,19 +23,21 @@ import {
   readingFlags,
   sayWarnings,
 } from "../../flags/compose-flags.ts";
+import { confirmUndoing, undoFlags } from "../../history/undo.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";
 import { reportResolvers } from "../../names/state.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { say } from "../../view/output.ts";
+import { oneLine } from "../../view/table.ts";
 
 export default class ComposeApply extends ClusterCommand {
   static override summary = "Change the cluster to match a compose file.";
   static override description = [
     "Bootstraps new hosts, adds them to the cluster, changes networks, devices and rules in one transaction, changes services, and waits until all peers have the new",
-    "state. If it is interrupted, run it again: it continues from there. It never deletes peers, and deletes other objects only",
-    "with --prune, or if a peer has two services with the same name. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
+    "state. If it is interrupted, run it again: it continues from there. It never deletes peers. If a section of the file lacks an item that",
+    "the cluster has, it needs --prune or --no-prune. It undoes a deletion or restriction that somebody else made only if you confirm that, or name it with --undo. The secret of a new cluster is issued once, so a bootstrap needs --save-config or --credentials-file.",
     `\${NAME} in the file stands for an environment variable. Exits with 6 if it skipped a revoked device key, a group that is not delegated, or a step that needs a peer that is down, or if --ignore-unreachable skipped something.`,
   ].join(" ");
   static override examples = [
@@ -53,12 +56,13 @@ export default class ComposeApply extends ClusterCommand {
     "credentials-file": credentialsFileFlag,
     "dry-run": Flags.boolean({ summary: "Show the plan and change nothing." }),
     prune: Flags.boolean({
-      summary: "Delete services, networks and rules that are not in the file, after a confirmation.",
+      allowNo: true,
+      summary: "Delete the items that the file's sections do not list, after a confirmation. --no-prune keeps them.",
     }),
     "ignore-unreachable": Flags.boolean({ summary: "Skip peers that cannot be reached." }),
+    ...undoFlags,
     "fail-on-undo": Flags.boolean({
-      summary:
-        "Change nothing if the file would undo a deletion or restriction that was made by hand, or by a colleague's file.",
+      summary: "Even on a terminal or in a dry run, fail if the file would undo a change that --undo does not name.",
     }),
     ...readingFlags,
     "skip-validate": Flags.boolean({ summary: "Skip the warnings and the check of the license's limits." }),
@@ -74,16 +78,19 @@ export default class ComposeApply extends ClusterCommand {
       isConfigSaved: flags["save-config"] && !flags["dry-run"],
       credentialsPath: flags["credentials-file"],
     });
-    const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };
+    const options = { isPruning: flags.prune === true, isIgnoringUnreachable: flags["ignore-unreachable"] };
     const prepared = await prepare(compose, access, options);
     const plan = await checkedPlan(prepared);
-    if (flags["fail-on-undo"]) requireNoUndo(plan);
+    const mayUndo = (yes: boolean) =>
+      confirmUndoing(plan.undoes ?? [], { undo: flags.undo, yes }, "Make the same change in the file");
+    if (flags["fail-on-undo"]) await mayUndo(true);
     if (flags.strict && isValidating && !flags.prune) sayWarnings(planWarnings(plan), flags);
     if (flags["dry-run"]) {
       if (plan.blocked.size > 0) process.exitCode = EXIT.partial;
       return this.print(flags, planValue(plan), () => planText(plan));
     }
 
+    if (flags.prune === undefined) requireAllListed(plan, compose);
     const isBootstrapping = plan.steps.some((step) => step.type === "bootstrap");
     if (isBootstrapping && !access.store.canSave) {
       throw usageFailure(
@@ -94,6 +101,7 @@ export default class ComposeApply extends ClusterCommand {
     const license = isBootstrapping ? readLicense(licensePath(compose, path, flags["license-file"])) : undefined;
     if (isValidating) await checkLicense(prepared, license);
     if (!isEqual(plan) || plan.unreachable.length > 0) say(planText(plan));
+    const undo = await mayUndo(flags.yes);
     const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why !== "moved").length;
     if (pruned > 0) await confirm(`Delete ${countText(pruned, "service")} that the file does not list?`, flags);
     const removed = plan.steps.filter((step) =>
@@ -102,15 +110,12 @@ export default class ComposeApply extends ClusterCommand {
     if (removed > 0) await confirm(`Delete ${removed} of the networks, devices and rules?`, flags);
     const unnamed = plan.steps.filter(({ type }) => type === "delete_server" || type === "delete_domain").length;
     if (unnamed > 0) await confirm(`Delete ${unnamed} of the named servers and forwarded domains?`, flags);
-    // A pipeline that ran without --yes before keeps running. It refuses with --fail-on-undo.
-    if (plan.undoes?.length && process.stdin.isTTY)
-      await confirm(`Undo ${countText(plan.undoes.length, "manual change")}?`, flags);
     const locksPeopleOut = plan.access.locked_out.some(({ person }) => person !== undefined);
-    if (locksPeopleOut && process.stdin.isTTY) await confirm("Continue?", flags);
+    if (locksPeopleOut) await confirm("Lock out devices that people have enrolled?", flags);
     this.saidEffects = effectLines(plan.access);
     if (isBootstrapping) access.store.requireWritable();
     if (prepared.hub !== undefined && !isEqual(plan)) await this.watchDeviceFiles(prepared.hub.client);
-    const applied = await applyPlan(prepared, { access, license, ...options });
+    const applied = await applyPlan(prepared, { access, license, undo, ...options });
     if (prepared.hub !== undefined && plan.steps.some(isAccessStep)) {
       await warnOfOutdated(prepared.hub.client);
       warnOfProblems((await unlessForbidden(prepared.hub.client.allRules())) ?? []);
@@ -120,19 +125,25 @@ export default class ComposeApply extends ClusterCommand {
     this.print(
       flags,
       appliedValue(applied),
-      () => appliedText(applied, plan, flags.prune && !compose.omitsServices) + downText(applied),
+      () => appliedText(applied, plan, options.isPruning && !compose.omitsServices) + downText(applied),
     );
     if (applied.failed.length > 0) process.exitCode = EXIT.partial;
   }
 }
 
-function requireNoUndo(plan: Plan): void {
-  const lines = undoneLines(plan);
-  if (lines.length === 0) return;
-  throw new Failure(EXIT.general, "UNDOES_CHANGES", `${lines.join("\n")}.`, {
-    next: "Nothing was changed. Make the same change in the file, or apply the file without --fail-on-undo.",
-    details: plan.undoes,
-  });
+/** Throws a Failure if the cluster has items that the file's sections lack. Only the author knows whether they were removed. */
+function requireAllListed({ access, unlisted }: Plan, { omitsServices }: Compose): void {
+  const titles = [...access.unlisted, ...(omitsServices ? [] : unlisted.map(({ name }) => `service ${name}`))];
+  if (titles.length === 0) return;
+  throw new Failure(
+    EXIT.general,
+    "NOT_IN_FILE",
+    oneLine(`the cluster has more than the file: ${shortNames(titles)}.`),
+    {
+      next: "Nothing was changed. Add --prune to delete what the file does not list, or --no-prune to keep it.",
+      details: { unlisted: titles },
+    },
+  );
 }
 
 /** Checks the file against the license of the existing cluster, or against the given license if the cluster is new. */

@@ -14,6 +14,7 @@ import {
 } from "../../flags/compose-flags.ts";
 import { Failure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { beginBatch } from "../../session/clients.ts";
 import { say } from "../../view/output.ts";
 
 const DIFFERENT = 2;
@@ -28,17 +29,22 @@ export default class ComposeDiff extends ClusterCommand {
     file: fileFlag,
     "credentials-file": credentialsFileFlag,
     ...readingFlags,
-    prune: Flags.boolean({ summary: "Also report services, networks and rules that are not in the file." }),
+    prune: Flags.boolean({
+      allowNo: true,
+      summary: "Also report services, networks and rules that are not in the file.",
+    }),
     "ignore-unreachable": Flags.boolean({ summary: "Skip peers that cannot be reached." }),
   };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(ComposeDiff);
+    // The agent judges a file by the changes that earlier applies have made.
+    beginBatch("compose apply");
     const path = composePath(args, flags);
     const compose = await composeAt(path, flags, (file) => groupsAt(file, flags));
     sayWarnings(fileWarnings(compose), flags);
     const access = accessFrom(flags, { isConfigSaved: false, credentialsPath: flags["credentials-file"] });
-    const options = { isPruning: flags.prune, isIgnoringUnreachable: flags["ignore-unreachable"] };
+    const options = { isPruning: flags.prune === true, isIgnoringUnreachable: flags["ignore-unreachable"] };
     const prepared = await prepare(compose, access, options);
     const plan = await checkedPlan(prepared).catch((error: unknown) => {
       if (!(error instanceof Failure)) throw error;

@@ -29,6 +29,7 @@ export default class DevicesAdd extends PolicyCommand {
     const { args, flags: given } = await this.parse(DevicesAdd);
     const flags = { ...given, peer: undefined };
     const { name } = args;
+    const options = { reinstate: flags.reinstate === true };
     const { client } = await this.connect(flags);
     const [peers, devices] = await Promise.all([client.allPeers(), client.allDevices()]);
     if (devices.some((one) => one.name === name))
@@ -38,7 +39,7 @@ export default class DevicesAdd extends PolicyCommand {
     const keys = flags["public-key"] === undefined ? createDeviceKeys() : undefined;
     const input = { public_key: keys?.public_key, ...deviceFieldsFrom(given, peers) } as DeviceInput;
     const failover = await sharingChanges(client, peers, given.peer);
-    if (!(await this.mayChange(client, [...failover, { type: "device", name, value: input, reinstate: true }], flags)))
+    if (!(await this.mayChange(client, [...failover, { type: "device", name, value: input, ...options }], flags)))
       return;
     await shareKeyIfSeveral(client, peers, given.peer);
     const delivery: Delivery = {
@@ -50,7 +51,7 @@ export default class DevicesAdd extends PolicyCommand {
       print: (value, text) => this.print(flags, value, () => text),
     };
     await this.watchDeviceFiles(client, devices);
-    const device = await handOver(delivery, () => client.ifNew().putDevice(name, input));
+    const device = await handOver(delivery, () => client.ifNew().putDevice(name, input, options));
     warnIfReinstated(name, device.reinstated);
   }
 }

@@ -59,7 +59,7 @@ export default class DevicesUpdate extends PolicyCommand {
     const isHandedOver = flags["new-file"] || flags.out !== undefined || "public_key" in fields;
     if (Object.keys(fields).length === 0 && !isHandedOver && flags.name === undefined)
       throw usageFailure("there is nothing to change.", "Add --help to see what can be changed.");
-    const options = { reinstate: flags["public-key"] !== undefined };
+    const options = { reinstate: flags.reinstate === true };
     const value = { ...inputOfDevice(before), ...fields };
     const changes: PolicyChange[] =
       name === before.name

@@ -84,17 +84,18 @@ test("a rule for a deleted device can be exported and narrowed, and no rename in
   expect((await office.founder.run("networks update hq --name partners")).stderr).toContain("the rule work refers to");
 });
 
-test("--fail-on-undo stops a colleague's stale file, but neither a pipeline's commits nor a fresh export", async () => {
+test("a file undoes its own earlier commits, but a colleague's only by its id", async () => {
   const bob = await office.colleague("bob");
-  const withPorts = (file: object, ports: string) =>
-    `compose apply ${saved({ ...file, access: [{ name: "work", from: "staff", to: "hq", ports }] })} --fail-on-undo`;
   const shared = await exportNow();
-  for (const ports of ["http", "http,ssh", "http"]) await ok(withPorts(shared, ports));
-  expect((await bob.run(withPorts(shared, "http,ssh"))).stderr).toContain("restricted the rule work");
-  await bob.ok(withPorts(await exportNow(), "http,ssh"));
+  const withPorts = (ports: string) =>
+    `compose apply ${saved({ ...shared, access: [{ name: "work", from: "staff", to: "hq", ports }] })} --no-prune --yes`;
+  for (const ports of ["http", "http,ssh", "http"]) await ok(withPorts(ports));
+  const { stderr } = await bob.run(withPorts("http,ssh"));
+  expect(stderr).toContain("changed rule work: ports: -tcp/22");
+  await bob.ok(`${withPorts("http,ssh")} ${/--undo \w+/.exec(stderr)}`);
   await ok("access update work --ports http");
   await ok("access update work --description closed");
-  expect((await bob.run(withPorts(shared, "http,ssh"))).stderr).toContain("restricted the rule work");
+  expect((await bob.run(withPorts("http,ssh"))).stderr).toContain("changed rule work: ports: -tcp/22");
 });
 
 test("a group's cell has the group's own rules, even if its only member has more", async () => {

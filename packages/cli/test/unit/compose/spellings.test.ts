@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { formatCompose } from "../../../src/compose/format.ts";
-import { parseCompose, readComposeText, unprunedSections } from "../../../src/compose/read.ts";
+import { parseCompose, readComposeText } from "../../../src/compose/read.ts";
 import { EXIT } from "../../../src/host/failure.ts";
 import { failureOf } from "../../support/failure-of.ts";
 
@@ -63,11 +63,10 @@ test.each(SECTIONS)("an empty section %s lists nothing, also after formatting", 
 test.each([
   ["devices:\nfailovers: ~", ["failovers", "devices"]],
   ["Networks:\naccess:", ["networks", "access"]],
-  ["networks: []\naccess:\ndevices:", ["devices"]],
-  ["devices: []", []],
-  ["services:", []],
-])("with %j, pruning leaves the empty sections %j alone", (sections, expected) => {
-  expect(unprunedSections(PEERS + sections, parseCompose(PEERS + sections, "f"))).toEqual(expected);
+  ["networks: []\nnames:\ndevices:", ["networks", "names", "devices"]],
+])("with %j, the sections %j are empty lists, also after formatting", (sections, expected) => {
+  for (const text of [PEERS + sections, formatCompose(PEERS + sections, "f")])
+    expect(parseCompose(text, "f")).toMatchObject(Object.fromEntries(expected.map((section) => [section, []])));
 });
 
 test("empty ports do not widen a rule", () => {

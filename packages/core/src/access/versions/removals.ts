@@ -62,17 +62,26 @@ export class Removals {
 
   /** Returns true if the edit sets a value, and its author had missed a removal. */
   voids(edit: Edit): boolean {
-    const { subject, record, basis } = edit;
-    if (isDeletion(record)) return false;
     const key = deviceKeyOf(edit);
-    const ofSubject = this.#versionsOf(subject);
-    const ofKey = key === undefined ? [] : this.#versionsOf(keyTarget(key));
-    if (basis !== undefined) return !covers(basis.removals, ofSubject) || !covers(basis.key_removals, ofKey);
-    // Without a basis, it is unknown what the author had seen. The edit may use a deleted name again, but it cannot
-    // reinstate a key.
-    return (
-      ofSubject.some(([, version]) => version >= record.version) || (key !== undefined && this.hasSignedRemoval(key))
-    );
+    if (this.voidsSubject(edit)) return true;
+    if (key === undefined) return false;
+    // Without a basis, it is unknown what the author had seen. The edit cannot reinstate a key.
+    if (edit.basis === undefined) return this.hasSignedRemoval(key);
+    return !covers(edit.basis.key_removals, this.#versionsOf(keyTarget(key)));
+  }
+
+  /** Returns true if the edit sets a value, and its author had missed a deletion of the subject. */
+  voidsSubject({ subject, record, basis }: Edit): boolean {
+    if (isDeletion(record)) return false;
+    const removals = this.#versionsOf(subject);
+    if (basis !== undefined) return !covers(basis.removals, removals);
+    // An edit without a basis may use a deleted name again.
+    return removals.some(([, version]) => version >= record.version);
+  }
+
+  /** Returns the heads whose fields a merge combines. An edit that has only missed a new key still has its other fields. */
+  mergeable(heads: readonly Edit[]): Edit[] {
+    return heads.filter((head) => !isDeletion(head.record) && !this.voidsSubject(head));
   }
 
   hasSignedRemoval(publicKey: string): boolean {

@@ -6,6 +6,8 @@ import { isJsonObject, type JsonObject } from "../../encoding/json.ts";
 import { type ClientId, isId } from "../../identity/id.ts";
 import { versionAt } from "../../registry/record.ts";
 import { type Basis, deviceKeyOf, type Edit, isDeletion, versionIdOf } from "./basis.ts";
+import { findHeads } from "./heads.ts";
+import { mergeHeads } from "./merge.ts";
 import { isRemoval, keyTarget, Removals } from "./removals.ts";
 
 /** One operator's version of a subject. */
@@ -16,7 +18,10 @@ export interface SubjectVersion {
   readonly changed_by: ClientId;
 }
 
-/** Operators changed a subject without knowing of each other's change. The next write of the subject ends the conflict. */
+/**
+ * Operators changed a subject without knowing of each other's change, and a change or a part of it is lost. The next write
+ * of the subject ends the conflict.
+ */
 export interface Conflict {
   readonly subject: string;
   readonly kept: SubjectVersion;
@@ -45,8 +50,16 @@ interface Resolved {
   readonly heads: readonly Edit[];
   /** The latest head that is not void. If all heads are void, this is the removal that voids them. */
   readonly winner: Edit;
-  readonly isDeleted: boolean;
+  /** The winner, with the fields of the heads that are merged into it. Absent if the subject is deleted. */
+  readonly inForce: Edit | undefined;
+  /** The heads that contribute to `inForce`. */
+  readonly merged: readonly Edit[];
+  /** The heads with a change that `inForce` lacks. */
+  readonly losers: readonly Edit[];
 }
+
+/** Whether a merge of a subject's edits has a valid value. False for the subjects whose edits are never merged. */
+export type MergeCheck = (subject: string, value: unknown) => boolean;
 
 /** The versions of all subjects. The result depends only on the set of records. */
 export class Versions {
@@ -55,11 +68,11 @@ export class Versions {
   readonly #keysInUse = new Set<string | undefined>();
 
   /** @param edits in ascending order of precedence */
-  constructor(edits: readonly Edit[]) {
+  constructor(edits: readonly Edit[], isValidMerge: MergeCheck = () => false) {
     this.removals = new Removals(edits);
     this.removals.inferFrom(edits.filter((edit) => !isRemoval(edit)));
     for (const [subject, ofSubject] of groupBy(edits, (edit) => edit.subject)) {
-      this.#bySubject.set(subject, this.#resolve(ofSubject));
+      this.#bySubject.set(subject, this.#resolve(ofSubject, isValidMerge));
       const present = this.inForce(subject);
       this.#keysInUse.add(present && deviceKeyOf(present));
     }
@@ -67,8 +80,12 @@ export class Versions {
 
   /** The edit that gives the subject its value. Undefined if the subject is deleted or unknown. */
   inForce(subject: string): Edit | undefined {
-    const resolved = this.#bySubject.get(subject);
-    return resolved?.isDeleted === false ? resolved.winner : undefined;
+    return this.#bySubject.get(subject)?.inForce;
+  }
+
+  /** The concurrent edits whose fields the subject has. Empty unless there are several. */
+  mergedInto(subject: string): readonly Edit[] {
+    return this.#bySubject.get(subject)?.merged ?? [];
   }
 
   /** The edit that gave the subject its value, or that deleted it. */
@@ -135,7 +152,7 @@ export class Versions {
     const present = this.inForce(subject);
     if (present === undefined) return undefined;
     const edits = this.editsOf(subject);
-    const newestFirst = edits.slice(0, edits.indexOf(present) + 1).reverse();
+    const newestFirst = edits.slice(0, edits.indexOf(this.winnerOf(subject) as Edit) + 1).reverse();
     const firstAuthor = (field: keyof DeviceOrigin, continues: (edit: Edit) => boolean): ClientId => {
       let author = present.author;
       for (const edit of newestFirst) {
@@ -158,11 +175,9 @@ export class Versions {
       const { value } = edit.record.body;
       return { value: { ...(isJsonObject(value) ? value : {}), ...detailsOf(edit) }, ...authorship(edit) };
     };
-    return [...this.#bySubject].flatMap(([subject, { heads, winner, isDeleted }]) => {
-      // A deletion loses only if it has no removal, which is how an unused ticket ends its network.
-      const losers = heads.filter((head) => head !== winner && !isDeletion(head.record));
+    return [...this.#bySubject].flatMap(([subject, { winner, inForce, losers }]) => {
       if (losers.length === 0) return [];
-      const kept: SubjectVersion = isDeleted ? authorship(winner) : versionFrom(winner);
+      const kept: SubjectVersion = inForce === undefined ? authorship(winner) : versionFrom(inForce);
       const differs = ({ value }: SubjectVersion): boolean =>
         canonicalJson(value ?? null) !== canonicalJson(kept.value ?? null);
       const discarded = losers.map(versionFrom).filter(differs);
@@ -170,39 +185,40 @@ export class Versions {
     });
   }
 
-  #resolve(edits: readonly Edit[]): Resolved {
-    const isVoid = (edit: Edit): boolean => this.removals.voids(edit);
-    const heads = findHeads(edits, isVoid);
-    const winner = heads.findLast((head) => !isVoid(head));
-    if (winner !== undefined) return { edits, heads, winner, isDeleted: isDeletion(winner.record) };
-    const latest = edits.at(-1) as Edit;
-    const removal =
-      this.removals.latestOf(keyTarget(deviceKeyOf(latest) ?? "")) ?? this.removals.latestOf(latest.subject);
-    return { edits, heads, winner: removal ?? latest, isDeleted: true };
+  #resolve(edits: readonly Edit[], isValidMerge: MergeCheck): Resolved {
+    const { removals } = this;
+    const heads = findHeads(edits, (edit) => removals.voids(edit));
+    // A deletion loses only if it has no removal, which is how an unused ticket ends its network.
+    const values = heads.filter(({ record }) => !isDeletion(record));
+    const winner = heads.findLast((head) => !removals.voids(head));
+    const deleted = { edits, heads, inForce: undefined, merged: [], losers: values };
+    if (winner === undefined) {
+      const latest = edits.at(-1) as Edit;
+      const removal = removals.latestOf(keyTarget(deviceKeyOf(latest) ?? "")) ?? removals.latestOf(latest.subject);
+      return { ...deleted, winner: removal ?? latest };
+    }
+    if (isDeletion(winner.record)) return { ...deleted, winner };
+    const losers = values.filter((head) => head !== winner);
+    const unmerged = { edits, heads, winner, inForce: winner, merged: [], losers };
+    const others = removals.mergeable(losers);
+    if (others.length === 0) return unmerged;
+
+    const merged = [...others, winner];
+    const { body, overridden } = mergeHeads(removals.mergeable(edits), merged);
+    const inForce = { ...winner, record: { ...winner.record, body } };
+    if (isValidMerge(winner.subject, body.value) && deviceKeyOf(inForce) === deviceKeyOf(winner)) {
+      const lost = losers.filter((head) => overridden.includes(head) || !others.includes(head));
+      return { edits, heads, winner, inForce, merged, losers: lost };
+    }
+    // If each edit has removed what the other has kept, the rule allows nothing.
+    const isEmptyRule = winner.subject.startsWith("rule:") && isValidMerge(winner.subject, winner.record.body.value);
+    return isEmptyRule ? { ...deleted, winner } : unmerged;
   }
 
   /** The edits of a subject that no other edit replaces. */
   headsOf(subject: string): readonly Edit[] {
     return this.#bySubject.get(subject)?.heads ?? [];
   }
-}
-
-/** Returns the edits of one subject that no later edit replaces. */
-function findHeads(edits: readonly Edit[], isVoid: (edit: Edit) => boolean): Edit[] {
-  const held = new Set(edits.map(({ record }) => versionIdOf(record)));
-  let heads: Edit[] = [];
-  for (const edit of edits) {
-    const replaces = edit.basis?.replaces ?? [];
-    heads = heads.filter(({ record }) => !replaces.includes(versionIdOf(record)));
-    if (!isVoid(edit)) {
-      // If the edit's predecessors are unknown, assume that they replaced everything before them.
-      const missing = replaces.filter((id) => !held.has(id)).map((id) => Number.parseInt(id, 10));
-      const replacedBelow = edit.basis === undefined ? Number.POSITIVE_INFINITY : Math.max(0, ...missing);
-      heads = heads.filter(({ record }) => record.version >= replacedBelow);
-    }
-    heads.push(edit);
-  }
-  return heads;
 }
 
 export function authorship({ record, author }: Edit): Omit<SubjectVersion, "value"> {

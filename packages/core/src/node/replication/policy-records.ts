@@ -1,5 +1,7 @@
-import { authorOf, editsFrom } from "../../access/versions/edits.ts";
+import { authorOf, byPrecedence, editsFrom } from "../../access/versions/edits.ts";
+import { findHeads } from "../../access/versions/heads.ts";
 import { Removals } from "../../access/versions/removals.ts";
+import { groupBy } from "../../base/collections.ts";
 import * as LIMITS from "../../base/limits.ts";
 import { policySubjectOf } from "../../kinds/policy.ts";
 import type { SignedRecord } from "../../registry/record.ts";
@@ -43,19 +45,26 @@ export class PolicyRecords {
     const old = [...registry.ofKind("policy")].filter(({ record }) => isExpired(record, now));
     this.#settledBySubject.clear();
     if (old.length === 0) return;
-    const unsettled = this.#voidRecords();
+    const unsettled = this.#unsettledRecords();
     for (const { record } of old)
       if (!this.isObsolete(record) && this.counts(record) && !unsettled.has(record))
         this.#settledBySubject.set(policySubjectOf(record.id), record.version);
     for (const { key, record } of old) if (this.isObsolete(record)) registry.drop(key);
   }
 
-  /** Returns the void records, which must not erase the earlier version that is in force. */
-  #voidRecords(): ReadonlySet<SignedRecord> {
+  /**
+   * Returns the records that must not erase earlier versions: the void records, and the records of a subject with
+   * concurrent edits, whose merge needs both edits and their base.
+   */
+  #unsettledRecords(): ReadonlySet<SignedRecord> {
     const { registry, authority } = this.#state;
-    const edits = editsFrom(registry.live("policy"), authority.clients);
+    const edits = editsFrom(registry.live("policy").toSorted(byPrecedence), authority.clients);
     const removals = new Removals(edits);
-    return new Set(edits.filter((edit) => removals.voids(edit)).map(({ record }) => record));
+    const unsettled = [...groupBy(edits, ({ subject }) => subject).values()].flatMap((versions) => {
+      const heads = findHeads(versions, (edit) => removals.voids(edit));
+      return removals.mergeable(heads).length > 1 ? versions : versions.filter((edit) => removals.voids(edit));
+    });
+    return new Set(unsettled.map(({ record }) => record));
   }
 }
 

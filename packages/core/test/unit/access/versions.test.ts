@@ -148,6 +148,42 @@ describe("a deletion", () => {
   });
 });
 
+describe("concurrent edits of a rule", () => {
+  const base = { from: ["a", "b"], to: ["hq"], ports: ["tcp/22", "tcp/80"] };
+  const expiry = { expires_at: "2090-01-01T00:00:00.000Z" };
+
+  it.each([
+    [{ ports: ["tcp/80"] }, expiry, { ports: ["tcp/80"], ...expiry }, 0],
+    [{ from: ["a"] }, { from: ["a", "b", "c"] }, { from: ["a", "c"] }, 0],
+    [{ except: ["x"] }, { except: ["y"] }, { except: ["y", "x"] }, 0],
+    [{ ports: ["tcp/443"] }, { ports: ["tcp/22", "tcp/8080"] }, { ports: ["tcp/8080"] }, 1],
+    [{ ports: ["tcp/22"] }, { ports: ["tcp/80"] }, undefined, 1],
+  ])("%j and then %j give %j, with %i conflicts", (earlier, later, merged, conflictCount) => {
+    const { hq, branch, heal } = sites();
+    hq.write("rule:x", base);
+    heal();
+    hq.write("rule:x", { ...base, ...earlier });
+    branch.write("rule:x", { ...base, ...later });
+    const { rules, conflicts } = heal();
+    expect(rules).toMatchObject(merged ? [{ ...base, ...merged }] : []);
+    expect(conflicts).toHaveLength(conflictCount);
+  });
+
+  it("are merged again if both sites edit the result", () => {
+    const { hq, branch, heal } = sites();
+    hq.write("rule:x", base);
+    heal();
+    hq.write("rule:x", { ...base, from: ["a"] });
+    branch.write("rule:x", { ...base, ...expiry });
+    heal();
+    hq.write("rule:x", { ...base, from: ["a"] });
+    branch.write("rule:x", { ...base, from: ["a"], ...expiry, ports: ["tcp/80"] });
+    expect(heal().rules.map(({ from, ports, expires_at }) => [from, ports, expires_at])).toEqual([
+      [["a"], ["tcp/80"], undefined],
+    ]);
+  });
+});
+
 describe("a revoked key", () => {
   it("works under no name until a record reinstates it, and then survives edits", () => {
     const { hq, heal, laptop } = sites();
@@ -192,7 +228,7 @@ describe("a revoked key", () => {
     expect([...heal().revokedKeys.keys()].sort()).toEqual([keyOf(1), keyOf(2)]);
   });
 
-  it("stays revoked, and the new key stays in force, after replaced records are erased", () => {
+  it("stays revoked, and merged edits stay in force, after replaced records are erased", () => {
     const { network, alice, bob, hq, branch, heal, laptop } = sites();
     hq.write("device:x", laptop(1));
     hq.write("rule:x", rule(1));
@@ -209,7 +245,8 @@ describe("a revoked key", () => {
     }
     network.advance(2 * HOUR_MS);
     for (const { node } of [alice, bob]) {
-      expect(node.registry.live("policy")).toHaveLength(hq.records.length - 2);
+      expect(node.registry.live("policy")).toHaveLength(hq.records.length - 1);
+      expect(new Policy(node).devices).toMatchObject([{ groups: ["staff"] }]);
       expect(keysIn(new Policy(node))).toEqual([keyOf(2)]);
       expect(new Policy(node).rules).toEqual([]);
     }
@@ -244,15 +281,15 @@ describe("the settings of a device's file", () => {
     expect(heal().devices).toMatchObject([settings]);
   });
 
-  it("win and lose together with the rest of an edit", () => {
+  it("are merged with a concurrent edit of the value", () => {
     const { hq, branch, heal, laptop } = sites();
     hq.write("device:x", laptop(1));
     heal();
     hq.write("device:x", laptop(1), { notes: { file: { mtu: 1400 } } });
     branch.write("device:x", laptop(1, ["staff"]));
     const { devices, conflicts } = heal();
-    expect(devices.map(({ groups, mtu }) => [groups, mtu])).toEqual([[["staff"], undefined]]);
-    expect(conflicts).toMatchObject([{ discarded: [{ value: { mtu: 1400 } }] }]);
+    expect(devices.map(({ groups, mtu }) => [groups, mtu])).toEqual([[["staff"], 1400]]);
+    expect(conflicts).toEqual([]);
   });
 
   it("cannot replace a field of the value, and malformed ones leave the device in force", () => {

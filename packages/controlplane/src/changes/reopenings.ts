@@ -1,0 +1,162 @@
+/**
+ * The one check that keeps closed access closed. A change set may undo a closing only if it names the closing, and an
+ * omitted field may widen nothing.
+ */
+
+import type { Change, PolicyChange, RevokedKey, UndoneChange } from "@arctic/client/schema";
+import { canonicalJson, type LiveRecord, type OperatorKeyId, rfc3339FromMs, versionAt } from "@arctic/core";
+import { type Access, basisOf, policySubjectOf } from "@arctic/core/access";
+import { isShadow } from "@arctic/core/internal";
+import { memoized } from "@arctic/core/internal/base";
+import { Refusal } from "../base/refusal.ts";
+import { inheritedNames } from "../checks/address-reuse.ts";
+import { batchFrom } from "../history/batch.ts";
+import {
+  closingsUndoneBy,
+  idsOf,
+  isKnownTo,
+  mayBeStale,
+  opens,
+  type Requester,
+  undoneFrom,
+  undoneText,
+  unnamed,
+} from "../history/closings.ts";
+import { changeIdOf } from "../history/entries.ts";
+import { apply, type Step } from "../plan/planner.ts";
+import { clientNames } from "../records/client-names.ts";
+import type { RecordView } from "../records/view.ts";
+import { accessIn } from "../resources/access.ts";
+import { grantsAccess } from "../resources/grants.ts";
+import { subjectOf } from "../resources/state.ts";
+import { recordSubjectOf, resourceOf } from "../resources/table.ts";
+import { stateOfPolicy, stepsOfPlan } from "./effects.ts";
+import type { ChangePlan, ChangeScene } from "./planned.ts";
+
+/** The value with which a request removes a restricting field. */
+const KEYWORDS: Readonly<Record<string, string>> = { expires_at: '"never"', ports: '["all"]', groups: "[]" };
+
+/** Returns the closings that the plan undoes. Throws Refusal unless the request names each of them. */
+export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePlan): UndoneChange[] {
+  const { peer, policy, requester } = scene;
+  const changes = planned.map(({ change }) => change);
+  const reinstated = new Set(changes.flatMap((one) => (one.type === "device" && one.reinstate ? one.name : [])));
+  for (const change of changes)
+    if (change.type === "device" && !reinstated.has(change.name)) refuseIfRevoked(peer, change);
+  const deleted = [...policy.revokedKeys.values()].map(({ device }) => device);
+  for (const { code, message } of inheritedNames(draft, deleted, reinstated)) throw new Refusal(code, message);
+  if (!mayBeStale(requester) || planned.every(({ facts }) => facts === undefined)) return [];
+
+  const before = stateOfPolicy(policy);
+  const steps = stepsOfPlan(before, planned);
+  const access = memoized(() => accessIn(apply(before, steps)));
+  // The commands and the dashboard send whole items.
+  if (requester.command === undefined) refuseOmissions(changes, steps, access);
+  const records = Map.groupBy(
+    peer.node.registry.live("policy").filter((record) => !isShadow(record)),
+    ({ id }) => policySubjectOf(id),
+  );
+  const undone = steps.flatMap((step) => {
+    const { type, present, wanted } = step;
+    // A new device has no past: a deleted device is guarded by its key and its name.
+    if (wanted === undefined || resourceOf(type)?.isLock || (type === "device" && present === undefined)) return [];
+    const id = present?.id ?? subjectOf(type as "rule", wanted).id;
+    const history = scene.historyOf(type, id);
+    const seen = closingsUndoneBy(step, history, requester, access);
+    const unseen = unseenEdit(peer, records.get(recordSubjectOf(type, id)) ?? [], history, requester);
+    if (seen.length > 0 || unseen === undefined) return seen.map(undoneFrom);
+    const mayUndo = present === undefined || opens(type, present.settings, wanted, access());
+    return mayUndo ? undoneEdit(peer, unseen, step, id) : [];
+  });
+  const [first, ...others] = unnamed(undone, scene.undo);
+  if (first === undefined) return undone;
+  const more = others.length === 0 ? "" : `, and ${others.length} more`;
+  const ids = JSON.stringify(idsOf([first, ...others]).slice(0, 10));
+  throw new Refusal(
+    "UNDOES_CHANGES",
+    `this would undo ${undoneText(first)}${more}. Keep that change, or send a change set with "undo": ${ids} (in the CLI: --undo)`,
+    { undoes: [first, ...others] },
+  );
+}
+
+/** Returns the revocation of a key, if the key is revoked. */
+export function revocationOf({ policy, node }: RecordView, publicKey: string): RevokedKey | undefined {
+  const found = policy.revokedKeys.get(publicKey);
+  return found && { ...found, revoked_by_name: clientNames(node).get(found.revoked_by) };
+}
+
+function refuseIfRevoked(peer: RecordView, { name, value }: Extract<PolicyChange, { type: "device" }>): void {
+  const revoked = value === null ? undefined : revocationOf(peer, value.public_key);
+  if (revoked === undefined) return;
+  const verb = peer.policy.devices.some((device) => device.name === name) ? "update" : "add";
+  throw new Refusal(
+    "KEY_REVOKED",
+    `this key of the device ${revoked.device} was revoked at ${revoked.revoked_at} by ${revoked.revoked_by_name ?? revoked.revoked_by}: ` +
+      `use a new key, or admit this key again with arctic devices ${verb} ${name} --public-key KEY --reinstate (in the API: reinstate)`,
+    revoked,
+  );
+}
+
+/** A write replaces the whole item, so a program that does not know a restricting field would remove it. */
+function refuseOmissions(changes: readonly PolicyChange[], steps: readonly Step[], access: () => Access): void {
+  const valueByTitle = new Map(changes.map((one) => [`${one.type} ${"name" in one ? one.name : ""}`, one.value]));
+  for (const { type, present, wanted } of steps) {
+    const resource = resourceOf(type);
+    if (present === undefined || wanted === undefined || resource === undefined) continue;
+    const named = (name: unknown) => valueByTitle.get(`${resource.change} ${resource.settingId ? "" : name}`);
+    const value = named(wanted.name) ?? named(present.settings.name) ?? {};
+    const { settings } = present;
+    const field = Object.keys(resource.changeValueOf?.(settings) ?? settings).find(
+      (one) =>
+        !Object.hasOwn(value, one) &&
+        String(settings[one]) !== String(wanted[one]) &&
+        grantsAccess(type, settings, { ...settings, [one]: wanted[one] }, access()),
+    );
+    if (field === undefined) continue;
+    throw new Refusal(
+      "CONFLICT",
+      `the ${type} ${settings.name} has the field ${field}, which this request omits: repeat the field, or set it to ${KEYWORDS[field] ?? "its new value"}`,
+    );
+  }
+}
+
+/**
+ * Returns the item's latest edit since the requester's own that the history lacks, because this peer was off, has joined
+ * later, or has lost its history. Such an edit may be a closing.
+ */
+function unseenEdit(
+  peer: RecordView,
+  records: readonly LiveRecord[],
+  history: readonly Change[],
+  requester: Requester,
+): LiveRecord | undefined {
+  const seen = new Set(history.map(({ at, signed_at = at }) => Date.parse(signed_at)));
+  const versions = records.filter((record) => authorOf(peer, record).by).sort((a, b) => a.version - b.version);
+  const own = versions.findLastIndex((record) => isKnownTo(requester, authorOf(peer, record)));
+  return versions.findLast((record, at) => {
+    const isCreation = basisOf(record)?.replaces.length === 0 && record.body.deleted !== true;
+    const isRepetition = canonicalJson(record.body) === canonicalJson(versions[at - 1]?.body ?? null);
+    return at > own && !isCreation && !isRepetition && !seen.has(versionAt(record.version));
+  });
+}
+
+function undoneEdit(peer: RecordView, record: LiveRecord, { type, present, wanted }: Step, id: string): UndoneChange {
+  const author = authorOf(peer, record);
+  const name = String((present?.settings ?? wanted)?.name);
+  const action = record.body.deleted === true ? "deleted" : "changed";
+  return undoneFrom({
+    ...author,
+    id: changeIdOf(`${type} ${id} `, record.signature),
+    at: rfc3339FromMs(versionAt(record.version)),
+    by_name: clientNames(peer.node).get(author.by ?? "") ?? String(author.by),
+    type,
+    name,
+    action,
+    summary: `${action} ${type} ${name}, in a way that this peer's history does not show`,
+  });
+}
+
+function authorOf({ node }: RecordView, record: LiveRecord): Pick<Change, "by" | "batch"> {
+  const by = node.cluster.clients.key(record.owner as OperatorKeyId)?.clientId;
+  return { by, batch: batchFrom((record as { readonly batch?: unknown }).batch) };
+}
