@@ -58,7 +58,7 @@ function signedAll(call: Signing, requested: readonly Statement[], facts: Signin
   if (requested.length === 1 && first.notes === undefined && recordAbout(first.subject, attached) === undefined)
     throw new Refusal("INVALID_REQUEST", `X-Arctic-Decision: not a policy record about ${first.subject}`);
   const hasBasis = attached.some((record) => basisOf(record) !== undefined);
-  if (!hasBasis && peer.policy.needsBasis(first.value))
+  if (!hasBasis && first.subject.startsWith("device:") && peer.policy.needsBasis(first.value))
     throw new Refusal(
       "KEY_REVOKED",
       `the key of ${first.subject} was revoked, and a record without a basis cannot reinstate it: sign the basis too, or give the device a new key`,

@@ -213,7 +213,8 @@ describe("a revoked key", () => {
     hq.write("device:x", laptop(2), { isOldRelease: oldRekey });
     branch.write("device:x", laptop(1, ["staff"]), { isOldRelease: oldEdit });
     expect(keysIn(heal())).toEqual([keyOf(2)]);
-    expect(heal().conflicts).toHaveLength(1);
+    // Only edits with a basis can be merged.
+    expect(heal().conflicts).toHaveLength(oldRekey || oldEdit ? 1 : 0);
   });
 
   it("includes the key of a discarded version, also after the conflict has ended", () => {
