@@ -73,6 +73,6 @@ if [ "$1" = 1 ]; then first_start; else start_again; fi
 
 %preun
 ${shared}
-if [ "$1" = 0 ]; then stop_for_good; systemctl --quiet disable $services; fi
+if [ "$1" = 0 ]; then systemctl --quiet disable $services; stop_for_good; fi
 `;
 }

@@ -1,5 +1,5 @@
 # Runs Arctic in containers, without installing the package: podman-compose up -d, or docker compose up -d.
-# To run a command: podman exec arctic-agent arctic init --name site-a
+# To run a command: podman exec arctic-cli arctic init --name site-a
 services:
   dataplane:
     container_name: arctic-dataplane
@@ -25,7 +25,18 @@ services:
     network_mode: host
     user: arctic
     cap_drop: [ALL]
-    # If `arctic` runs in this container, it saves the operator's credentials in /etc/arctic.
-    environment: { HOME: /etc/arctic }
-    volumes: ["run:/run/arctic", "agent:/var/lib/arctic/agent", "settings:/etc/arctic"]
-volumes: { run: {}, dataplane: {}, agent: {}, settings: {} }
+    volumes: ["run:/run/arctic", "agent:/var/lib/arctic/agent", "settings:/etc/arctic:ro"]
+  # Root's commands run here. The agent faces the network, so it must not be able to read license.key, which belongs to
+  # root, or the operator's credentials, which are in /root.
+  cli:
+    container_name: arctic-cli
+    image: arctic
+    command: sleep infinity
+    stop_signal: SIGKILL
+    restart: always
+    network_mode: host
+    cap_drop: [ALL]
+    # For the agent's files.
+    cap_add: [DAC_OVERRIDE, CHOWN, FOWNER, SETUID, SETGID]
+    volumes: ["run:/run/arctic", "agent:/var/lib/arctic/agent", "settings:/etc/arctic", "operator:/root"]
+volumes: { run: {}, dataplane: {}, agent: {}, settings: {}, operator: {} }

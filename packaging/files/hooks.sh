@@ -1,6 +1,9 @@
 # Shared functions. The scripts of the deb and RPM packages and install.sh begin with this file.
 services="arctic-dataplane.service arctic-agent.service"
 check_limit_seconds=30
+dataplane_state=/var/lib/arctic/dataplane
+# A copy of the unit, which stays while the package is removed.
+kept_boot_unit=/etc/systemd/system/arctic-boot-table.service
 
 # version_below FOLDER: prints the version of the agent that is installed under FOLDER.
 version_below() { sed -n 's/^ *"version": "\(.*\)".*/\1/p' "$1/usr/lib/arctic/agent/package.json"; }
@@ -31,15 +34,21 @@ label_node() {
   [ ! -e /sys/fs/selinux/enforce ] || chcon -t unconfined_execmem_exec_t /usr/lib/arctic/node 2>/dev/null || true
 }
 
-# Backs up the agent's state, since a newer agent may change its format. Without a peer, there is nothing to back up.
+# Backs up the agent's state, since a newer agent may change its format. Exits if that fails. An earlier backup stays
+# until the new one is complete. The backup stays on this host, so it runs as arctic and gets no copy of license.key.
 back_up() {
   backup=$(backup_from "$(version_below "")")
-  rm -f "$backup"
-  said=$(with_settings_of arctic-agent runuser -u arctic -- arctic-agent backup "$backup" 2>&1) && return
-  case $said in
-    *"nothing to back up"* | *"is not the state directory"*) ;;
-    *) echo "arctic: could not back up the state before this upgrade: $said" >&2 ;;
-  esac
+  rm -f "$backup.next"
+  if said=$(with_settings_of arctic-agent runuser -u arctic -- arctic-agent backup "$backup.next" 2>&1); then
+    mv -f "$backup.next" "$backup"
+    return
+  fi
+  # These are the words of released agents that have no peer.
+  case $said in *"nothing to back up"* | *"is not the state directory"*) return ;; esac
+  echo "arctic: could not back up the state before this upgrade: $said" >&2
+  [ "${ARCTIC_UPGRADE_WITHOUT_BACKUP:-}" != 1 ] || return 0
+  echo "  Nothing was changed. Correct that, or upgrade with ARCTIC_UPGRADE_WITHOUT_BACKUP=1 in the environment." >&2
+  exit 1
 }
 
 # warn_if_before_0_8 INSTALLED: the upgrade continues, because the data of every release opens.
@@ -62,12 +71,13 @@ refuse_older() {
 # refuse_downgrade INSTALLED NEW: exits, because an older agent may not understand the state of a newer one.
 refuse_downgrade() {
   echo "arctic: cannot downgrade from $1 to $2, which may not understand the newer state. To downgrade anyway:" >&2
-  echo "  remove arctic without purging it, install $2, and restore $(backup_from "$2") as docs/tasks/upgrade-and-backup.md says." >&2
+  echo "  remove arctic without purging it, and install $2. If its agent refuses the state, restore $(backup_from "$2")." >&2
   exit 1
 }
 
 # Enables and starts the services. If one fails to start, the installation still succeeds.
 first_start() {
+  remove_kept_boot_unit
   # A container has no service manager and starts the programs itself.
   command -v systemctl >/dev/null || return 0
   systemctl --quiet enable $services
@@ -79,6 +89,7 @@ first_start() {
 # Starts the services after an upgrade, or after a reinstallation that follows a removal. Units that the administrator
 # has disabled do not start.
 start_again() {
+  remove_kept_boot_unit
   systemd_runs || return 0
   systemctl daemon-reload
   for service in $services; do
@@ -103,42 +114,52 @@ report_findings() {
   printf '%s\n' "$said" | sed -e '/^$/d' -e '/^no plan was ever applied/d' -e 's/^/arctic: /' >&2 || true
 }
 
-# Stops the services and removes the kernel rules that block their traffic. Nothing else would remove these rules.
+# Stops the services, and removes all that carries traffic. The boot table stays, so that traffic for other sites is
+# refused and does not leave unencrypted. A later installation continues with the kept plan.
 stop_for_good() {
   if systemd_runs; then systemctl stop $services arctic-boot-table.service || true; fi
+  kept=$(mktemp -d)
+  if [ -e "$dataplane_state/boot.nft" ]; then
+    cp -p "$dataplane_state/boot.nft" "$dataplane_state/plan.json" "$kept" || true
+    # The cleanup deletes the table arctic, so a copy stands in meanwhile.
+    sed 's/table inet arctic\b/&_removing/' "$kept/boot.nft" | nft -f - || true
+  fi
   with_settings_of arctic-dataplane arctic-dataplane --cleanup --log-level error ||
     echo "arctic: the kernel still has rules of Arctic; a restart of this host removes them" >&2
+  if [ -e "$kept/boot.nft" ]; then keep_guard "$kept"; fi
+  rm -r "$kept"
+}
+
+# keep_guard FOLDER: loads the boot table in FOLDER, now and at each boot.
+keep_guard() {
+  cp -p "$1"/* "$dataplane_state"
+  nft -f "$dataplane_state/boot.nft" || echo "arctic: could not load $dataplane_state/boot.nft" >&2
+  nft delete table inet arctic_removing || true
+  if systemd_runs; then
+    cp /usr/lib/systemd/system/arctic-boot-table.service "$kept_boot_unit"
+    systemctl --quiet reenable arctic-boot-table.service || true
+  fi
+  echo "arctic: this host keeps refusing traffic for other sites. To end that, purge arctic, or run:" >&2
+  echo "  nft delete table inet arctic; rm $dataplane_state/boot.nft" >&2
+}
+
+# An administrator's own unit of that name differs from the package's, and stays.
+remove_kept_boot_unit() {
+  cmp -s "$kept_boot_unit" /usr/lib/systemd/system/arctic-boot-table.service || return 0
+  rm "$kept_boot_unit"
+  systemctl --quiet reenable arctic-boot-table.service || true
 }
 
 remove_state() {
+  nft delete table inet arctic 2>/dev/null || true
   rm -rf /var/lib/arctic /run/arctic /etc/arctic /etc/default/arctic-agent /etc/default/arctic-dataplane
   if getent passwd arctic >/dev/null; then userdel arctic; fi
+  rm -f "$kept_boot_unit" /etc/systemd/system/sysinit.target.wants/arctic-boot-table.service
   remove_units
-}
-
-# Keeps license.key, which nothing can replace. A host with a backup may be about to be downgraded, so it also keeps its
-# backups, its settings and its user.
-remove_state_except_backups() {
-  if [ -n "$(ls -A /var/lib/arctic/backups 2>/dev/null)" ]; then
-    find /var/lib/arctic -mindepth 1 -maxdepth 1 ! -name backups -exec rm -rf {} +
-    rm -rf /run/arctic
-    remove_units
-    echo "arctic: kept /var/lib/arctic/backups and /etc/arctic, which hold keys. To delete them: install.sh purge"
-  elif [ -e /etc/arctic/license.key ]; then
-    kept=$(mktemp -d /etc/arctic.XXXXXX)
-    mv /etc/arctic/license.key "$kept"
-    remove_state
-    chmod 755 "$kept"
-    mv "$kept" /etc/arctic
-    echo "arctic: kept /etc/arctic/license.key. To delete it: install.sh purge"
-  else
-    remove_state
-  fi
 }
 
 remove_units() {
   rm -f /etc/systemd/system/arctic.service /etc/systemd/system/multi-user.target.wants/arctic-agent.service \
-    /etc/systemd/system/multi-user.target.wants/arctic-dataplane.service \
-    /etc/systemd/system/sysinit.target.wants/arctic-boot-table.service
+    /etc/systemd/system/multi-user.target.wants/arctic-dataplane.service
   if systemd_runs; then systemctl daemon-reload; fi
 }

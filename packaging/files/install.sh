@@ -1,5 +1,5 @@
 # install.sh installs or upgrades Arctic on this host.
-# install.sh remove deletes the programs and the state. It keeps backups and license.key.
+# install.sh remove deletes the programs. It keeps the settings, keys and state.
 # install.sh purge deletes everything.
 set -eu
 
@@ -45,7 +45,7 @@ case "${1:-install}" in
       /usr/lib/systemd/system/arctic-*.service \
       /usr/share/bash-completion/completions/arctic /usr/share/fish/vendor_completions.d/arctic.fish \
       /usr/share/man/man1/arctic.1.gz /usr/share/man/man8/arctic-*.8.gz /usr/share/zsh/vendor-completions/_arctic
-    if [ "$1" = purge ]; then remove_state; else remove_state_except_backups; fi
+    if [ "$1" = purge ]; then remove_state; else remove_units; fi
     ;;
   *)
     echo "install.sh: unknown command: $1. Use install.sh, install.sh remove or install.sh purge." >&2

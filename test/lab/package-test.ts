@@ -119,6 +119,15 @@ export async function testPackage(
     await expectServices(b);
     await echoed("TCP", a, b, 60);
   });
+  await checks.check("a host sends nothing unencrypted while its package is removed, even after a reboot", async () => {
+    await a.run("DEBIAN_FRONTEND=noninteractive apt-get remove -qy arctic");
+    await a.reboot();
+    await setTimeout(LEAK_PROBE_SECONDS * 1000);
+    await install(a, current);
+    await echoed("TCP", a, b, 90);
+    const leaked = await packetsInCleartext();
+    if (leaked > 0) throw new Error(`${leaked} packets left host a unencrypted`);
+  });
   await testBadJoins(checks, a, b);
   await checks.check("after a purge, both hosts are as before the installation", async () => {
     await both((host) => host.run("DEBIAN_FRONTEND=noninteractive apt-get purge -qy arctic"));
@@ -132,7 +141,7 @@ export async function testPackage(
   await checks.check("install.sh installs Arctic without apt, and removes it completely", async () => {
     await b.run(`tar -xzf ${await b.put(tarball)} && arctic-*/install.sh`);
     await expectServices(b);
-    await b.run("arctic-*/install.sh remove");
+    await b.run("arctic-*/install.sh remove && test -e /var/lib/arctic/agent/tls.pem && arctic-*/install.sh purge");
     expectSame(before[1] ?? new Set(), await snapshotOf(b));
   });
   await checks.check("the RPM's scripts start the services, restart them and stop them", async () => {
@@ -153,13 +162,15 @@ async function expectServices(host: Host): Promise<void> {
   }
 }
 
-/** Backs up host a's agent, deletes its state and restores it, as docs/reference/agent.md describes. */
+/** Backs up host a, and restores it while its agent runs, as docs/tasks/upgrade-and-backup.md describes. */
 async function backUpAndRestore(a: Host, b: Host): Promise<void> {
-  const file = "/var/lib/arctic/backups/today.backup";
-  await a.run(`runuser -u arctic -- arctic-agent backup ${file}`);
-  await a.run("systemctl stop arctic-agent && mv /var/lib/arctic/agent /root/agent.old");
-  await a.run("install -d -o arctic -g arctic -m 700 /var/lib/arctic/agent");
-  await a.run(`runuser -u arctic -- arctic-agent restore ${file} && systemctl start arctic-agent`);
+  await a.run("arctic-agent backup /root/today.backup && rm /etc/arctic/license.key");
+  await a.run("arctic-agent restore /root/today.backup | grep 'The agent has restarted'");
+  await a.run("rm /root/today.backup && test -e /etc/arctic/license.key");
+  await until("host b has released host a", 60, async () => {
+    const { code } = await a.try("test -e /var/lib/arctic/agent/restored.json");
+    return code !== 0 || undefined;
+  });
   await echoed("TCP", a, b, 60);
 }
 

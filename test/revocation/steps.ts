@@ -19,6 +19,7 @@ import {
   type Subject,
   type Value,
 } from "./model.ts";
+import { openRestored } from "./restored.ts";
 import type { Site } from "./site.ts";
 import { IMPORTED, ITEMS, type Item, serverFileWith, valueFrom } from "./subjects.ts";
 
@@ -214,19 +215,19 @@ export class Steps {
 
   /**
    * Restores a site from its backup and reconnects it to the running sites. Writes that only this site knew about are
-   * lost. Returns what the restore tells the operator.
+   * lost. A site that no member answers must stay closed until root opens it.
    */
-  async restore(): Promise<string> {
+  async restore(): Promise<void> {
     const { path, site, known } = this.#pick(this.#backups);
     this.log.push(`at ${site.name}: arctic-agent restore ${path}`);
     await this.#cluster.stop([site]);
     rmSync(site.stateDir, { recursive: true });
-    const told = restore(path, site.stateDir);
+    restore(path, site.stateDir);
     this.judge.restored(site, known);
     this.#interrupted.add(site);
     await this.#cluster.start([site]);
+    await openRestored(this.#cluster, site, this.log);
     await this.judge.checkSites();
-    return told;
   }
 
   /** A site loses its power, and starts again. */

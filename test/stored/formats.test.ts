@@ -4,7 +4,7 @@
  */
 
 import { readFileSync } from "node:fs";
-import type { Rule } from "@arctic/client";
+import { createClient, type Rule } from "@arctic/client";
 import { successorOf } from "@arctic/controlplane";
 import { base64urlFromBytes } from "@arctic/core";
 import { defineKind, openNode } from "@arctic/host";
@@ -60,6 +60,11 @@ it.each(agentSamples)("an agent opens the $form of version $version", async ({ v
   // The sample's other peers had addresses on loopback, and must not be dialled.
   const agent = await startTestAgent(at("roots.json"), { stateDir, allowLoopbackPeers: false });
   onTestFinished(agent.remove);
+  if (form === "backup") {
+    const token = readFileSync(`${stateDir}/recovery.token`, "utf8").trim();
+    const root = createClient({ endpoints: [`http://${agent.address()}`], auth: { type: "recovery", token } });
+    await root.dismissConflict({ subject: "lost-removals", kept: {} as never });
+  }
   const client = clientOf(agent, operator);
   const stranger = agent.stranger();
   const old = { clientId: operator.client_id, clientSecret: operator.client_secret, customerId: customer_id };

@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -27,6 +27,23 @@ describe("the package's upgrade", () => {
     const { status, stderr } = upgrade("trap '' TERM; sleep 100; exit 1", 1);
     expect(stderr).toContain("arctic-dataplane check did not finish");
     expect(status).toBe(0);
+  });
+});
+
+describe("the backup before an upgrade", () => {
+  test.each([
+    ["replaces the earlier backup", 'echo new >"$6"', "", 0, "new\n"],
+    ["stops the upgrade if it fails, and keeps the earlier backup", "false", "", 1, "old\n"],
+    ["may fail if the administrator says so", "false", "1", 0, "old\n"],
+  ])("%s", (_, agent, without, status, content) => {
+    const folder = mkdtempSync(join(tmpdir(), "arctic-hooks-"));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const file = join(folder, "backup");
+    writeFileSync(file, "old\n");
+    const doubles = `version_below() { :; }\nbackup_from() { echo ${file}; }\nrunuser() { ${agent}; }`;
+    const env = { PATH: process.env.PATH, ARCTIC_UPGRADE_WITHOUT_BACKUP: without };
+    expect(spawnSync("sh", ["-c", `${hooks}\nset -e\n${doubles}\nback_up`], { env }).status).toBe(status);
+    expect(readFileSync(file, "utf8")).toBe(content);
   });
 });
 

@@ -9,19 +9,21 @@ import {
   configFromEnvironment,
   configFromFile,
   DEFAULT_CONFIG_PATH,
+  type Environment,
   notifySettingsFromEnvironment,
 } from "./base/config/config.ts";
 import type { AgentConfig } from "./base/config/settings.ts";
 import { systemClock } from "./base/host/clock.ts";
 import { AGENT_VERSION } from "./base/host/version.ts";
+import { backUpHost, restoreHost } from "./host-backup.ts";
 import { connectServiceManager, type ServiceManager } from "./sd-notify.ts";
-import { backUp } from "./storage/state/backup.ts";
-import { restore } from "./storage/state/restore.ts";
+import { hasStagedState } from "./storage/state/staged-state.ts";
 
 /** The same exit codes as `arctic`: 0 done, 1 failed, 2 wrong use, 3 wrong configuration. */
 const EXIT = { failed: 1, usage: 2, configuration: 3 } as const;
 /** A clean stop takes less time than this. Afterwards the process exits anyway, which loses no acknowledged write. */
 const STOP_LIMIT_MS = 4_500;
+const RESTORE_CHECK_MS = 1_000;
 
 // Only the owner may read the files that this process creates.
 process.umask(0o077);
@@ -43,17 +45,18 @@ async function perform(args: readonly string[]): Promise<void> {
     case "run":
       return run(command.configPath);
     case "backup":
-      return once(command.configPath, (config) => backUp(config.stateDir, command.file, systemClock.now()));
+      return once(() =>
+        backUpHost(command.file, command.configPath, (given) => configOrFail(command.configPath, given)),
+      );
     case "restore":
-      return once(command.configPath, (config) => restore(command.file, config.stateDir));
+      return once(() => restoreHost(command.file, (given) => configOrFail(command.configPath, given)));
   }
 }
 
 /** Runs a one-shot command, and prints its result. */
-function once(configPath: string | undefined, work: (config: AgentConfig) => string): void {
-  const config = configOrFail(configPath);
+async function once(work: () => string | Promise<string>): Promise<void> {
   try {
-    process.stdout.write(`${work(config)}\n`);
+    process.stdout.write(`${await work()}\n`);
   } catch (error) {
     fail(EXIT.failed, messageOf(error));
   }
@@ -69,18 +72,17 @@ async function run(configPath: string | undefined): Promise<void> {
   const agent = createAgent(config, { writeLog });
   const serviceManager = await connectToServiceManager();
   let isStopping = false;
-  const stop = () => {
+  const stop = (exit: () => never = () => process.exit(0)) => {
     if (isStopping) return;
     isStopping = true;
     serviceManager?.stopping();
     systemClock.after(STOP_LIMIT_MS, () => fail(EXIT.failed, "the agent did not stop in time and was terminated"));
-    agent.stop().then(
-      () => process.exit(0),
-      (error: unknown) => fail(EXIT.failed, `the agent did not stop cleanly: ${messageOf(error)}`),
-    );
+    agent
+      .stop()
+      .then(exit, (error: unknown) => fail(EXIT.failed, `the agent did not stop cleanly: ${messageOf(error)}`));
   };
-  process.on("SIGTERM", stop);
-  process.on("SIGINT", stop);
+  process.on("SIGTERM", () => stop());
+  process.on("SIGINT", () => stop());
   process.on("SIGHUP", () => reload(agent, configPath));
   try {
     await agent.start();
@@ -89,6 +91,10 @@ async function run(configPath: string | undefined): Promise<void> {
     if (!isStopping) fail(EXIT.failed, messageOf(error));
   }
   if (!isStopping) serviceManager?.ready(`port ${agent.status().port}`);
+  // The service manager starts the agent again, which also applies restored settings.
+  systemClock.every(RESTORE_CHECK_MS, () => {
+    if (hasStagedState(config.stateDir)) stop(() => fail(EXIT.failed, "a backup was restored: start the agent again"));
+  });
 }
 
 /** Applies the configuration file. If the file is invalid, nothing changes and the log says why. */
@@ -108,14 +114,14 @@ async function connectToServiceManager(): Promise<ServiceManager | undefined> {
   }
 }
 
-function configOrFail(path: string | undefined): AgentConfig {
-  const result = readConfig(path);
+function configOrFail(path: string | undefined, environment?: Environment): AgentConfig {
+  const result = readConfig(path, environment);
   return result.ok ? result.config : fail(EXIT.configuration, result.problems.join("\narctic-agent: "));
 }
 
-function readConfig(path: string | undefined): ConfigResult {
-  if (path !== undefined) return configFromFile(path);
-  return existsSync(DEFAULT_CONFIG_PATH) ? configFromFile(DEFAULT_CONFIG_PATH) : configFromEnvironment();
+function readConfig(path: string | undefined, environment?: Environment): ConfigResult {
+  const file = path ?? (existsSync(DEFAULT_CONFIG_PATH) ? DEFAULT_CONFIG_PATH : undefined);
+  return file === undefined ? configFromEnvironment(environment) : configFromFile(file, environment);
 }
 
 function fail(code: number, message: string): never {

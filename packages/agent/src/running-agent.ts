@@ -162,6 +162,7 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
       metadata,
       roots: configuredRoots,
       store,
+      stateDir: fixed.stateDir,
       transport,
       heartbeatEveryMs: fixed.heartbeatEveryMs,
       isMetered: fixed.isMetered === true,
@@ -189,6 +190,10 @@ export async function startRunning(config: () => AgentConfig, given: Dependencie
     followPartners(peer, log);
     notifier.onFailureChange = updateReport;
     signIn.onFaultsChange = updateReport;
+    peer.restoreHold.onRelease = () => {
+      peer?.dataplane.changed();
+      updateReport();
+    };
     shareWatchOfPaths(peer);
     followDataLinks(peer, clock);
     linkHistory.start(peer);

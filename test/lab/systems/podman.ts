@@ -25,7 +25,7 @@ export async function installByPodman(host: Host, deb: string): Promise<void> {
     `podman-compose -f ${await host.put(join(CONTAINER, "compose.yaml"))} up -d >compose.log 2>&1 </dev/null`,
   );
   await host.run(
-    `printf '#!/bin/sh\\nexec podman exec arctic-agent arctic "$@"\\n' >/usr/bin/arctic; chmod +x /usr/bin/arctic`,
+    `printf '#!/bin/sh\\nexec podman exec arctic-cli arctic "$@"\\n' >/usr/bin/arctic; chmod +x /usr/bin/arctic`,
   );
   await host.waitForOutput("podman logs arctic-agent", /agent.listening/);
 }

@@ -54,10 +54,12 @@ import { logNotice } from "./log-notice.ts";
 import { MoveHold } from "./move-hold.ts";
 import { OwnRecordUpdater } from "./own-record.ts";
 import { type CallOutcome, type JoinOutcome, Pending } from "./pending.ts";
+import { RestoreHold } from "./restore-hold.ts";
 
 export interface LocalPeerOptions extends NodeOptions {
   readonly metadata: LocalMetadata;
   readonly store: Store;
+  readonly stateDir: string;
   readonly transport: Transport;
   readonly clock: Clock;
   readonly log: Log;
@@ -99,6 +101,7 @@ export class LocalPeer implements RecordView {
   readonly dataplane: DataplaneSync;
   readonly devices: DeviceSync;
   readonly moveHold: MoveHold;
+  readonly restoreHold: RestoreHold;
   readonly #options: LocalPeerOptions;
   readonly #driver: Driver<Snapshot>;
   readonly #addresses: PeerAddresses;
@@ -130,6 +133,7 @@ export class LocalPeer implements RecordView {
     this.#addresses = new PeerAddresses({ ...options, remoteOf: (link) => options.transport.remoteOf(link) });
     const keys = new GatewayKeys(options.identity, deviceKeyOf(options.identity));
     this.moveHold = new MoveHold(options.clock);
+    this.restoreHold = new RestoreHold(options.stateDir, options.clock, options.log);
     const keyState = this.moveHold.around(() => keys.stateFrom(keySourceOf(this)));
     this.devices = new DeviceSync(this, keyState, options.clock);
     this.dataplane = new DataplaneSync({
@@ -193,6 +197,7 @@ export class LocalPeer implements RecordView {
 
   start(): void {
     this.#driver.start();
+    this.restoreHold.start(this);
     // The data plane keeps its plan until an operator has upgraded the cluster.
     if (!awaitsUpgrade(this.#metadata)) this.dataplane.start();
     this.#ownRecord.start();
@@ -353,6 +358,7 @@ export class LocalPeer implements RecordView {
       members: views.filter(({ standing }) => standing === "member"),
       licenseState: this.licenseState,
       isMember: node.cluster.standing === "member",
+      isRestored: this.restoreHold.isHolding,
       agentPort: this.#options.apiPort,
       devicePort: this.devices.importedPort,
       resolver: this.#metadata.resolver,

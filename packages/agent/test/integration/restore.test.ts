@@ -1,7 +1,20 @@
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
+import { setTimeout } from "node:timers/promises";
 import type { Bootstrapped, Conflict } from "@arctic/client";
 import {
   type AgentProcess,
@@ -12,6 +25,9 @@ import {
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { backUp, peerIn } from "../../src/storage/state/backup.ts";
+import { restore } from "../../src/storage/state/restore.ts";
+import { applyStagedState } from "../../src/storage/state/staged-state.ts";
 
 describe("a backup and its restore", () => {
   let directory = "";
@@ -96,7 +112,7 @@ describe("a backup and its restore", () => {
 
     expect(await command("restore", file, "restored")).toMatchObject({
       code: 0,
-      output: expect.stringContaining("later changes back from its peers"),
+      output: expect.stringContaining("until a member has returned the later changes"),
     });
     const restored = await start("restored", a.port);
     const again = restored.client(auth);
@@ -125,32 +141,96 @@ describe("a backup and its restore", () => {
     other.close();
   });
 
-  it("reports lost removals until they are dismissed, if the cluster has no second peer", async () => {
+  /** Opens a restored peer, as root on its host. */
+  const accept = async (agent: AgentProcess, name: string): Promise<void> => {
+    const token = readFileSync(join(stateOf(name), "recovery.token"), "utf8").trim();
+    const root = agent.client({ type: "recovery", token });
+    await root.dismissConflict({ subject: "lost-removals", kept: {} as Conflict["kept"] });
+    root.close();
+  };
+
+  it("replaces the state of a running agent, keeps that state, and admits no credential until root accepts", async () => {
     const original = await start("a");
-    const made = await original.client().bootstrap({ license: authority.issue(), name: "a" });
+    const made = await original.client().bootstrap({ license: authority.issue(), name: "before" });
+    await original.client(authOf(made)).updatePeer(made.peer_id, { name: "saved" });
     const file = join(directory, "a.backup");
     await command("backup", file, "a");
+    await original.client(authOf(made)).updatePeer(made.peer_id, { name: "later" });
+    const restoring = command("restore", file, "a");
+    await until("the agent has stopped", () => original.lines("agent.stopped")[0]);
     await original.end("SIGKILL");
-    expect((await command("restore", file, "again")).output).toContain("removals since then cannot be preserved");
-    const codesAfterStart = async (isDismissing: boolean) => {
-      const agent = await start("again");
-      const client = agent.client(authOf(made));
-      const codes = (await client.getPeer(made.peer_id)).faults?.map(({ code }) => code);
-      if (isDismissing) await client.dismissConflict({ subject: "lost-removals", kept: {} as Conflict["kept"] });
-      client.close();
-      await agent.end("SIGKILL");
-      return codes;
-    };
-    expect(await codesAfterStart(false)).toContain("removals_lost");
-    expect(await codesAfterStart(true)).toContain("removals_lost");
-    expect(await codesAfterStart(false)).not.toContain("removals_lost");
+    const closed = await start("a");
+    expect(await restoring).toMatchObject({ code: 0, output: expect.stringContaining("The agent has restarted") });
+    const [replaced = ""] = readdirSync(join(stateOf("a"), "replaced"));
+    expect(peerIn(join(stateOf("a"), "replaced", replaced))).toBe(made.peer_id);
+    await closed.end("SIGKILL");
+
+    const agent = await start("a");
+    const client = agent.client(authOf(made));
+    const refused = { code: "CONFLICT", message: expect.stringContaining("lost-removals") };
+    await expect(client.getToken()).rejects.toMatchObject(refused);
+    await expect(client.allPeers()).rejects.toMatchObject(refused);
+    await accept(agent, "a");
+    expect((await client.getPeer(made.peer_id)).name).toBe("saved");
+    expect(JSON.stringify((await client.getHistory()).changes)).toContain("saved");
+    client.close();
   });
 
-  it("reports no lost removals if the cluster has a second peer", async () => {
-    await cluster();
-    const file = join(directory, "a.backup");
-    await command("backup", file, "a");
-    expect((await command("restore", file, "again")).output).toContain("gets its later changes back");
+  it("is not released by a member that was restored too, but by one that was not", async () => {
+    const { a, b, c } = await cluster();
+    await until("b knows c", () => b.lines("gossip.peer_linked").length > 1);
+    for (const name of ["a", "b"]) await command("backup", join(directory, `${name}.backup`), name);
+    for (const agent of [a, b, c]) await agent.end("SIGKILL");
+    for (const name of ["a", "b"]) await command("restore", join(directory, `${name}.backup`), name);
+    const [again] = [await start("a", a.port), await start("b", b.port)];
+    await until("a and b are linked", () => again.lines("gossip.peer_linked")[0]);
+    // A release would follow three quiet seconds.
+    await setTimeout(5_000);
+    expect(again.lines("peer.released_after_restore")).toEqual([]);
+    await start("c", c.port);
+    await until("a is released", () => again.lines("peer.released_after_restore")[0]);
+  });
+
+  it.each([
+    ["while the old files move aside", { "restore.staged": ["a", "b"], "replaced/partial": ["a"], ".": ["b"] }],
+    ["while the new files move in", { "restore.moving": ["b"], "replaced/earlier": ["a", "b"], ".": ["a"] }],
+  ])("loses neither state if it is killed %s", (_, namesByFolder) => {
+    const stateDir = stateOf("a");
+    for (const [folder, names] of Object.entries(namesByFolder)) {
+      const isNew = folder.startsWith("restore.") || (folder === "." && "restore.moving" in namesByFolder);
+      mkdirSync(join(stateDir, folder), { recursive: true });
+      for (const name of names) writeFileSync(join(stateDir, folder, name), isNew ? "new" : "old");
+    }
+    applyStagedState(stateDir);
+    const textsIn = (folder: string): string[] => ["a", "b"].map((name) => readFileSync(join(folder, name), "utf8"));
+    expect(textsIn(stateDir)).toEqual(["new", "new"]);
+    const replaced = join(stateDir, "replaced");
+    expect(readdirSync(replaced).map((name) => textsIn(join(replaced, name)))).toEqual([["old", "old"]]);
+  });
+
+  it.runIf(process.getuid?.() === 0)("works for root, with the settings and an agent of another user", async () => {
+    const agent = await start("a");
+    await agent.client().bootstrap({ license: authority.issue(), name: "a" });
+    await agent.end("SIGKILL");
+    const [file, settings] = [join(directory, "backup"), join(directory, "etc")];
+    chmodSync(directory, 0o755);
+    mkdirSync(settings);
+    for (const name of ["license.key", "agent.yaml", "newer"])
+      writeFileSync(join(settings, name), name, { mode: 0o600 });
+    writeFileSync(join(stateOf("a"), "sign-in.sqlite"), "", { mode: 0o600 });
+    execFileSync("chown", ["-R", "65534:65534", stateOf("a")]);
+    backUp(stateOf("a"), file, Date.now(), [settings]);
+    rmSync(join(settings, "license.key"));
+    writeFileSync(join(settings, "agent.yaml"), "# the package's file\n");
+    writeFileSync(join(settings, "newer"), "changed");
+    restore(file, stateOf("a"));
+    const texts = readdirSync(settings).map((name) => readFileSync(join(settings, name), "utf8"));
+    expect(texts).toEqual(["agent.yaml", "license.key", "changed", "newer"]);
+    expect(statSync(join(settings, "license.key"))).toMatchObject({ uid: 0, mode: 0o100600 });
+    for (const name of ["arctic.sqlite", "peer.key", "history.sqlite", "sign-in.sqlite"])
+      expect(statSync(join(stateOf("a"), name)).uid).toBe(65_534);
+    chownSync(file, 65_534, 65_534);
+    expect(() => restore(file, stateOf("a"))).toThrow(/belongs to another user/);
   });
 
   it("is a consistent snapshot of an agent that keeps writing", async () => {
@@ -176,9 +256,11 @@ describe("a backup and its restore", () => {
     expect(await command("backup", join(directory, "of the dead"), "a")).toMatchObject({ code: 0 });
     expect(await command("restore", join(directory, "of the dead"), "revived")).toMatchObject({ code: 0 });
     const revived = await start("revived");
+    await accept(revived, "revived");
     expect((await revived.client(authOf(made)).getPeer(made.peer_id)).name).toBe(`name-${writes - 1}`);
     await revived.end("SIGKILL");
     const copy = await start("copy");
+    await accept(copy, "copy");
     expect((await copy.client(authOf(made)).getPeer(made.peer_id)).name).toMatch(/^name-\d+$/);
     client.close();
   });
@@ -213,7 +295,7 @@ describe("a backup and its restore", () => {
     witness.close();
   });
 
-  it("never overwrites a file or a peer, and says what to do instead", async () => {
+  it("never overwrites a file or another peer, and says what to do instead", async () => {
     const agent = await start("a");
     await expectFailure(command("backup", join(directory, "early"), "a"), /is not bootstrapped/);
     expect(existsSync(join(directory, "early"))).toBe(false);
@@ -222,11 +304,10 @@ describe("a backup and its restore", () => {
     expect(await command("backup", file, "a")).toMatchObject({ code: 0 });
     await expectFailure(command("backup", file, "a"), /already exists/);
     await expectFailure(command("backup", join(directory, "x"), "nowhere"), /is not the state directory of an agent/);
-    await expectFailure(command("restore", file, "a"), /another agent uses/);
-    await agent.end("SIGKILL");
-    const key = readFileSync(join(stateOf("a"), "peer.key"));
-    await expectFailure(command("restore", file, "a"), /already contains a peer.*mv /);
-    expect(readFileSync(join(stateOf("a"), "peer.key")).equals(key)).toBe(true);
+    await (await start("b")).client().bootstrap({ license: authority.issue(), name: "other" });
+    const key = readFileSync(join(stateOf("b"), "peer.key"));
+    await expectFailure(command("restore", file, "b"), /contains the peer .*mv /);
+    expect(readFileSync(join(stateOf("b"), "peer.key")).equals(key)).toBe(true);
 
     // A database without a peer was never bootstrapped, so overwriting it loses nothing.
     const fresh = await start("fresh");

@@ -2,6 +2,7 @@ import { mkdirSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname } from "node:path";
 import type { ClusterIdentity, Network } from "@arctic/client";
+import { countText } from "@arctic/client/portable";
 import { createId, nobleCrypto, type PeerId, rfc3339FromMs } from "@arctic/core";
 import { messageOf } from "@arctic/core/internal/base";
 import { hostPortReader } from "@arctic/core/readers";
@@ -13,17 +14,22 @@ import { type KnownCluster, withCluster } from "../config/config.ts";
 import { configPathOf, readConfig, requireWritable, writeConfig } from "../config/config-file.ts";
 import { EXIT, Failure, valueFrom } from "../host/failure.ts";
 import { readPrivate, writeNew } from "../host/files.ts";
+import { confirm } from "../host/prompt.ts";
 import { signLicense } from "../license/license-file.ts";
-import { createRootKey, type RootKey, readRootKey, rootKeyText } from "../license/root-key.ts";
+import { createRootKey, DEFAULT_ROOT_KEY_PATH, type RootKey, readRootKey, rootKeyText } from "../license/root-key.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { clusterFrom } from "../session/bootstrap.ts";
 import { credentialsOf, openClient, pinned } from "../session/clients.ts";
 import { type LocalAgent, openLocalAgent, requireNotRemoved } from "../session/local-agent.ts";
+import { warnOfLostConfiguration } from "../session/losses.ts";
 import { withNextStep } from "../session/write-outcome.ts";
 import { invite, joinInstructions, noteIfPrivate } from "../ticket/invite.ts";
 import { NEVER_EXPIRES, NO_LIMIT } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { clientSecretText, rescueSecret } from "../view/rescue-secret.ts";
+
+const FOR_A_LOST_SECRET =
+  "If the operator's secret is lost, keep the cluster and name a new operator with the license key: see arctic license operator-key --help";
 
 export default class Init extends ClusterCommand {
   static override summary = "Create a cluster with this host as its first peer.";
@@ -47,11 +53,12 @@ export default class Init extends ClusterCommand {
     }),
     "license-key": Flags.string({
       helpValue: "FILE",
-      default: "/etc/arctic/license.key",
+      default: DEFAULT_ROOT_KEY_PATH,
       summary: "Key file of the license root. It is created if it does not exist.",
     }),
     force: Flags.boolean({
-      summary: "Replace the cluster of a host that is its only member. Use it if the operator's secret is lost.",
+      summary:
+        "Replace the cluster of a host that is its only member, and lose its networks, devices and rules. For a lost secret, use arctic license operator-key instead.",
     }),
     relay: Flags.boolean({
       allowNo: true,
@@ -85,6 +92,7 @@ export default class Init extends ClusterCommand {
     }
     checkClock();
     requireWritable(configPath);
+    if (identity !== undefined) await confirmReplacement(local, identity, flags);
     const cluster =
       identity === undefined
         ? await createCluster(local, readOrCreateKey(flags["license-key"]), name)
@@ -123,6 +131,22 @@ export default class Init extends ClusterCommand {
   }
 }
 
+/** Lists what a new cluster costs, and asks. A cluster that an interrupted run has left costs nothing. */
+async function confirmReplacement(
+  { client }: LocalAgent,
+  { peer_id }: ClusterIdentity,
+  flags: { readonly yes: boolean },
+): Promise<void> {
+  // The agent refuses a peer that has other members.
+  if ((await client.getStatus()).totals.members > 1) return;
+  const losesPolicy = await warnOfLostConfiguration(client, peer_id, "when this host gets a new cluster");
+  const credentials = await client.allCredentials();
+  if (!losesPolicy && credentials.length <= 1 && (await client.getSignIn()).delegation === undefined) return;
+  say(`Warning: all ${countText(credentials.length, "credential")} of the present cluster will stop working.`);
+  say(FOR_A_LOST_SECRET);
+  await confirm("Replace the cluster of this host? This cannot be undone.", flags);
+}
+
 /** Finishes a run that ended before it added its network. Does nothing unless the cluster has one peer and no network. */
 async function addFirstSite(cluster: KnownCluster, local: LocalAgent, flags: SiteFlags): Promise<Network | undefined> {
   if (flags.network === undefined) return undefined;
@@ -134,7 +158,7 @@ async function addFirstSite(cluster: KnownCluster, local: LocalAgent, flags: Sit
 function memberText({ peer_id, cluster_id }: ClusterIdentity, isKnown: boolean): string {
   const next = isKnown
     ? "To add a host: arctic peers invite"
-    : "The configuration has no access to that cluster. If arctic init was interrupted, run arctic init --force";
+    : `The configuration has no access to that cluster. ${FOR_A_LOST_SECRET}`;
   return `This host is already a member of ${cluster_id} (${peer_id}). Nothing was changed. ${next}`;
 }
 

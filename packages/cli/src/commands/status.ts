@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import type { Overview } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
 import { siteState } from "@arctic/controlplane";
@@ -5,9 +6,11 @@ import * as Flags from "@oclif/core/flags";
 import { readOverview } from "../diagnosis/read-states.ts";
 import { watch, watchFlags } from "../flags/watch-flags.ts";
 import { missingText } from "../history/configuration.ts";
+import { DEFAULT_ROOT_KEY_PATH } from "../license/root-key.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { savePeers } from "../session/update-config.ts";
 import { colorOfState, type Paint } from "../view/color.ts";
+import { say } from "../view/output.ts";
 import { millisText } from "../view/status.ts";
 import { type Column, oneLine, table } from "../view/table.ts";
 
@@ -38,6 +41,11 @@ export default class Status extends ClusterCommand {
     const { flags } = await this.parse(Status);
     const session = await this.connect(flags);
     const { client } = session;
+    // This is not a gossiped problem, because that would tell every member where the key is.
+    if (existsSync(DEFAULT_ROOT_KEY_PATH))
+      say(
+        `Warning: ${DEFAULT_ROOT_KEY_PATH} is still on this host, and a thief of it outranks you. Move it to a safe place.`,
+      );
     await watch(flags, async () => {
       const [overview, peers] = await Promise.all([readOverview(client), client.allPeers()]);
       savePeers(session, peers);

@@ -13,6 +13,9 @@ import * as z from "zod";
 import { configFailure, usageFailure } from "../host/failure.ts";
 import { readPrivate, readText } from "../host/files.ts";
 
+/** Where `arctic init` leaves the key. */
+export const DEFAULT_ROOT_KEY_PATH = "/etc/arctic/license.key";
+
 /** A license root with its secret key (32 bytes). */
 export interface RootKey {
   readonly root: LicenseRoot;

@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { accessSync, constants } from "node:fs";
+import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type Client, type ClusterIdentity, ConnectionError, TlsMismatchError } from "@arctic/client";
 import { EXIT, Failure } from "../host/failure.ts";
@@ -29,6 +29,8 @@ interface LocalAccess {
   readonly token: string;
   /** The agent's certificate and its key. */
   readonly tls: string;
+  /** True while the agent is on hold after a restore. */
+  readonly isRestored: boolean;
   readonly tlsFingerprint: string;
 }
 
@@ -51,7 +53,8 @@ function readAccess(flags: LocalFlags): LocalAccess {
   const token = readState(tokenFile).trim();
   const tls = readState(join(dirname(tokenFile), "tls.pem"));
   const tlsFingerprint = new X509Certificate(tls).fingerprint256.replaceAll(":", "").toLowerCase();
-  return { url: flags.url ?? settings.url, token, tls, tlsFingerprint };
+  const isRestored = existsSync(join(dirname(tokenFile), "restored.json"));
+  return { url: flags.url ?? settings.url, token, tls, tlsFingerprint, isRestored };
 }
 
 /** Connects to this host's agent. If the agent does not answer, throws a Failure that says how to fix that. */

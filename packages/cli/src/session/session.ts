@@ -10,6 +10,7 @@ import {
   currentCluster,
   DEFAULT_TIMEOUT_SECONDS,
   endpointsOf,
+  fingerprintsOf,
   type KnownCluster,
 } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
@@ -57,7 +58,9 @@ export async function openSession(given: SessionFlags, kind: SessionKind): Promi
   const configPath = configPathOf(given);
   const config = readConfig(configPath);
   const current = currentCluster(config);
-  const flags = current === undefined ? withLocalAccess(given) : given;
+  const restored = current && restoredHostOf(current, given);
+  const here = restored && { url: restored.url, "tls-fingerprint": restored.tlsFingerprint };
+  const flags = current === undefined ? withLocalAccess(given) : { ...given, ...here };
   // If the configuration has this endpoint, use that cluster's credential and certificate.
   const cluster = (flags.url === undefined ? undefined : clusterAt(config, flags.url)?.cluster) ?? current;
   const known = flags.url === undefined ? endpointsOfCluster(cluster, configPath) : [flags.url];
@@ -65,7 +68,7 @@ export async function openSession(given: SessionFlags, kind: SessionKind): Promi
   const endpoints = (isPinned ? clusterAt(config, known[0] ?? "")?.peer.endpoints : undefined) ?? known;
   const timeoutMs = timeoutMsOf(flags, config);
   const isPublic = kind.startsWith("public");
-  const auth: ClientAuth = isPublic ? { type: "none" } : authOf(flags, cluster);
+  const auth: ClientAuth = isPublic ? { type: "none" } : (restored?.auth ?? authOf(flags, cluster));
   const acceptTimeoutMs = acceptTimeoutMsOf(flags, config);
   const trust = await trustOf(flags, cluster, endpoints, { timeoutMs, acceptTimeoutMs }, isPublic);
   const client = openClient({ endpoints, auth, timeoutMs, acceptTimeoutMs, trust });
@@ -77,6 +80,22 @@ export async function openSession(given: SessionFlags, kind: SessionKind): Promi
     configPath,
     cluster: flags.url === undefined ? cluster : undefined,
   };
+}
+
+/**
+ * Returns how root reaches this host's agent, if that agent is on hold after a restore and belongs to the cluster. The
+ * agent accepts the configured credential only with its recovery token. A credential from the environment gets no such help.
+ */
+function restoredHostOf(
+  cluster: KnownCluster,
+  flags: SessionFlags,
+): { readonly url: string; readonly tlsFingerprint: string; readonly auth: ClientAuth } | undefined {
+  const isElsewhere = flags.url !== undefined && flags["recovery-token-file"] === undefined;
+  const access = isElsewhere ? undefined : localAccess(flags);
+  if (access?.isRestored !== true || !fingerprintsOf(cluster).includes(access.tlsFingerprint)) return undefined;
+  if (givenAuth({ ...flags, "recovery-token-file": undefined }) !== undefined) return undefined;
+  const { client_id: clientId, client_secret: clientSecret } = cluster;
+  return { ...access, auth: { type: "credentials", clientId, clientSecret, recoveryToken: access.token } };
 }
 
 /** Returns a client for a configured member other than this peer, or `undefined` if none answers. */

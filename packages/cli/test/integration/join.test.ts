@@ -105,7 +105,7 @@ test("init and join change nothing on a member", async () => {
     expect.stringMatching(/already a member .*Nothing was changed.*peers invite/),
   ]);
   const elsewhere = await runArctic(["init", ...on("site-a")], { ARCTIC_CONFIG: at("other.yaml") });
-  expect(elsewhere.stdout).toContain("run arctic init --force");
+  expect(elsewhere.stdout).toContain("arctic license operator-key");
   const joined = await joinBy(used, "site-b");
   expect([joined.code, joined.stdout]).toEqual([
     0,

@@ -22,7 +22,13 @@ export type ClientAuth =
   | { readonly type: "none" }
   | { readonly type: "token"; readonly token: string }
   /** Signs each request with the key that is derived from the secret. The secret is not sent, except by `token`. */
-  | { readonly type: "credentials"; readonly clientId: string; readonly clientSecret: string }
+  | {
+      readonly type: "credentials";
+      readonly clientId: string;
+      readonly clientSecret: string;
+      /** Only for a peer that is on hold after a restore. It accepts a credential only with its recovery token. */
+      readonly recoveryToken?: string;
+    }
   | { readonly type: "recovery"; readonly token: string };
 
 export interface ClientOptions {
@@ -279,7 +285,10 @@ export class HttpSession {
       case "recovery":
         return { "x-arctic-recovery": auth.token };
       case "credentials":
-        return { authorization: `Bearer ${this.#signer?.tokenFor(request)}` };
+        return {
+          authorization: `Bearer ${this.#signer?.tokenFor(request)}`,
+          ...(auth.recoveryToken !== undefined && { "x-arctic-recovery": auth.recoveryToken }),
+        };
     }
   }
 

@@ -60,6 +60,7 @@ function hopAt(peer: RecordView, id: PeerId, nameOf: (address: IpAddress) => str
     resolver: id === own.self ? own.resolver : undefined,
     peerView,
     isMember,
+    isRestored: id === own.self && own.isRestored === true,
     members: [],
     resolved: () => [],
   });

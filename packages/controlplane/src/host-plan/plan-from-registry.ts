@@ -57,7 +57,7 @@ export function planFromRegistry(source: PlanSource): NetworkPlan {
       ...given("refuse", refusalAt(service.role, service.peer_id as PeerId)),
     })),
   ].sort((a, b) => compareText(a.service_id, b.service_id));
-  const mayCarry = source.isMember && source.licenseState !== "suspended";
+  const mayCarry = source.isMember && source.isRestored !== true && source.licenseState !== "suspended";
   const isRelay = peerBody(source, source.self)?.is_relay === true;
   const others = source.members.map(({ peerId }) => peerId);
   const relays = services.length === 0 ? [] : relaysAmong(source, others);
@@ -231,6 +231,8 @@ function planService(source: PlanSource, { id, role, other, body, carried }: Loc
 function refusalOf(source: PlanSource, role: "entry" | "exit", other: PeerId): string | undefined {
   const end = role === "entry" ? "target" : "source";
   if (!source.isMember) return "this peer has left its cluster or was revoked, so it carries no traffic";
+  if (source.isRestored === true)
+    return "this peer was restored from a backup, and waits for a member: see arctic status";
   if (source.licenseState === "suspended")
     return "the license has expired and services are suspended: install a renewed license";
   const standing = source.peerView(other)?.standing;

@@ -82,7 +82,7 @@ const ROWS = {
   clock_fell_back: warning(ofHost),
   clock_wrong: warning(ofHost),
   records_conflict: warning(ofHost),
-  removals_lost: warning(ofHost),
+  removals_lost: failing(ofHost, STOPS_HOST),
   kernel_incomplete: failing(ofHost, STOPS_HOST),
   pegasus_failed: failing(ofHost, STOPS_HOST),
   wireguard_failed: failing(ofHost, STOPS_HOST),

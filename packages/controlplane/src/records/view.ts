@@ -57,6 +57,8 @@ export interface PlanSource {
   readonly resolved: (name: string) => readonly string[];
   readonly licenseState: LicenseState;
   readonly isMember: boolean;
+  /** True while a restored host cannot know which of its rules, devices and services were removed since its backup. */
+  readonly isRestored?: boolean;
   readonly agentPort: number;
   /** Whether the data plane serves devices with the key of a failover. */
   readonly sharesDeviceKey?: boolean;

@@ -48,8 +48,6 @@ export const SIGN_IN_FAULTS = {
       `its sign-in page cannot listen on port ${port} (${error}): check sign_in_host, and set sign_in_port to 1024 or more`,
     certificate_unusable: ({ error }: Facts<"error">) =>
       `its sign-in page cannot use sign_in_certificate and sign_in_key (${error}): both must be PEM files that the agent's user can read`,
-    restored: () =>
-      "its sign-in page is closed, because it was restored and no member has returned its later changes yet: start another member. To go on without those changes, run arctic conflicts dismiss lost-removals",
     not_stored: ({ error }: Facts<"error">) => `it cannot store sign-ins and leases: ${error}`,
   },
 } satisfies FaultTable;

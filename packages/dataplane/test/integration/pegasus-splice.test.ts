@@ -340,7 +340,7 @@ describe("a splice", () => {
     await expect.poll(() => seen).toEqual(["early answer", true]);
   });
 
-  test("reads on past urgent data", async () => {
+  test("delivers the urgent byte in line", async () => {
     const { port, next } = await serve();
     const client = await connect(port);
     const server = await next();
@@ -355,7 +355,7 @@ describe("a splice", () => {
     server.on("data", (chunk) => {
       text += chunk;
     });
-    await until(() => text === "before after", "the data after the urgent byte has arrived");
+    await until(() => text === "before !after", "the urgent byte and the data after it have arrived");
   });
 
   test("carries many short connections", async () => {

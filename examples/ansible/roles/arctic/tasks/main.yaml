@@ -15,10 +15,10 @@
     mode: "0644"
   notify: Restart the agent
 
+# The file's other settings and its mode stay. It may hold a secret, such as webhook_url.
 - name: Configure the agent
-  ansible.builtin.copy:
-    content: |
-      license_roots: /etc/arctic/roots.json
-    dest: /etc/arctic/agent.yaml
-    mode: "0644"
+  ansible.builtin.lineinfile:
+    path: /etc/arctic/agent.yaml
+    regexp: "^license_roots *:"
+    line: "license_roots: /etc/arctic/roots.json"
   notify: Restart the agent

@@ -17,7 +17,14 @@ import { answerForwarded } from "../relaying/forwarding.ts";
 import { createRelayAnswerer, type RelayedRequest, wantedPeer } from "../relaying/relay.ts";
 import { SeenRecords } from "../relaying/seen-records.ts";
 import type { ApiContext } from "../resources/context.ts";
-import { checkBinding, checkInternal, credentialsFrom, identifyCaller, requireAccess } from "./authentication.ts";
+import {
+  checkBinding,
+  checkInternal,
+  checkRestored,
+  credentialsFrom,
+  identifyCaller,
+  requireAccess,
+} from "./authentication.ts";
 import { checkBrowserSafety } from "./browser-guard.ts";
 import { answerSession, signedForBrowser } from "./dashboard.ts";
 import { type ApiState, handleRequest, relayRequest, requirePeer } from "./handle-request.ts";
@@ -80,6 +87,7 @@ export function createApi(context: ApiContext): Api {
       if (answer !== undefined) writeAnswer(answer, response);
     },
     answerRelayed: async (from, body) =>
+      context.peer()?.restoreHold.answer(body) ??
       answerPartner(context.peer(), from, body) ??
       (await answerForwarded(context.peer(), from, body)) ??
       (await answerHandshakes(context, from, body)) ??
@@ -170,6 +178,7 @@ async function answerToken({ context, tokens, refusals }: ApiState, incoming: In
   checkInternal(context, incoming, undefined, refusals);
   const { headers, origin } = incoming;
   if (origin.type === "relay") throw new Refusal("FORBIDDEN", "tokens are not issued over a relay");
+  await checkRestored(context.peer());
   const body = await withShortBody(incoming).readBody();
   return answerTokenRequest(
     context,

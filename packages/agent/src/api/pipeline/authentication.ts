@@ -3,6 +3,7 @@ import type { Access, Operation, OperationName } from "@arctic/client/schema";
 import { hashSecret, requestDigest } from "@arctic/client/signing";
 import { Refusal } from "@arctic/controlplane/agent";
 import { includesScope, type PeerId, scopeName } from "@arctic/core";
+import { faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { RefusalLog } from "../access/refusal-log.ts";
 import type { Caller, TokenVerifier } from "../access/token.ts";
@@ -36,9 +37,26 @@ export async function identifyCaller(
   origin: RequestOrigin,
   { refusals, tokens }: AuthState,
 ): Promise<Caller | undefined> {
-  if (credentials.recovery !== undefined) return recoveryCaller(context, credentials.recovery, origin, refusals);
-  if (credentials.bearer === undefined || peer === undefined) return undefined;
-  return tokens.verify(peer, credentials.bearer, context.clock.now());
+  const { bearer, recovery } = credentials;
+  if (recovery !== undefined) {
+    const root = recoveryCaller(context, recovery, origin, refusals);
+    if (bearer === undefined || peer === undefined) return root;
+    // Root needs an operator's signature to remove access from a restored peer. The backup may not know that operator.
+    return tokens.verify(peer, bearer, context.clock.now()).then(
+      (operator) => ({ ...operator, scopes: root.scopes }),
+      () => root,
+    );
+  }
+  if (bearer === undefined || peer === undefined) return undefined;
+  await checkRestored(peer);
+  return tokens.verify(peer, bearer, context.clock.now());
+}
+
+/** Throws Refusal while a restored peer is held, because any credential or ticket of its backup may have been revoked. */
+export async function checkRestored(peer: LocalPeer | undefined): Promise<void> {
+  await peer?.restoreHold.settled();
+  const held = peer?.restoreHold.fault;
+  if (held !== undefined) throw new Refusal("CONFLICT", `this peer is closed: ${faultText(held)}`);
 }
 
 /** Throws Refusal if the caller does not have this access. */

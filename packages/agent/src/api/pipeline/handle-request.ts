@@ -57,6 +57,7 @@ import {
   type AuthState,
   checkBinding,
   checkInternal,
+  checkRestored,
   credentialsFrom,
   identifyCaller,
   requireAccess,
@@ -153,6 +154,8 @@ export async function handleRequest(
   const isOpen = operation.access === "public" || operation.access === "own_rule";
   const access = isOpen && wanted !== undefined ? "any_token" : operation.access;
   const caller = access === "public" ? undefined : await identifyCaller(context, peer, credentials, origin, state);
+  // These operations check a ticket or an old secret in place of a token.
+  if (access === "own_rule" && caller === undefined) await checkRestored(peer);
   try {
     requireAccess(access, caller);
   } catch (error) {

@@ -23,7 +23,7 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
     const { subject, value } = call.body;
     const scope = subject.startsWith("approval:") ? "services.write" : "access.write";
     if (!hasScope(call, scope)) throw new Refusal("FORBIDDEN", `dismissing this conflict needs the scope ${scope}`);
-    if (subject === "lost-removals") return reply(dismissLostRemovals(call.peer()));
+    if (subject === "lost-removals") return reply(acceptBackup(call.peer()));
     const conflict = call.peer().policy.conflicts.find((one) => one.subject === subject);
     if (conflict === undefined) throw new Refusal("NOT_FOUND", `${subject} has no conflict: see arctic conflicts list`);
     if (!isSameValue(conflict.kept.value, value))
@@ -33,12 +33,10 @@ export const conflictHandlers: Pick<Handlers, "listConflicts" | "dismissConflict
   },
 };
 
-/** Removes the notice that a restore has left on this peer. */
-function dismissLostRemovals(peer: LocalPeer): undefined {
-  const { removals_lost_since, awaits_member, ...rest } = peer.metadata;
-  if (removals_lost_since === undefined && awaits_member === undefined)
-    throw new Refusal("NOT_FOUND", "this peer reports no lost removals");
-  peer.storeMetadata(rest);
+/** Ends the hold of a restored peer. Only root on the host gets this far: see `checkRestored`. */
+function acceptBackup({ restoreHold }: LocalPeer): undefined {
+  if (!restoreHold.isHolding) throw new Refusal("NOT_FOUND", "this peer reports no lost removals");
+  restoreHold.release("root");
 }
 
 export function conflictFaults(peer: LocalPeer): Fault[] {

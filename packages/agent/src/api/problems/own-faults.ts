@@ -43,7 +43,7 @@ export function ownFaults(peer: LocalPeer): Fault[] {
     ...lossyLines(peer),
     ...webhook(peer),
     ...peer.signInFaults,
-    ...lostRemovals(peer),
+    ...[peer.restoreHold.fault ?? []].flat(),
   ].map(withDetail);
 }
 
@@ -128,10 +128,6 @@ function isUp({ node }: LocalPeer, id: PeerId): boolean {
 
 function webhook({ webhookFailure }: LocalPeer): Fault[] {
   return webhookFailure === undefined ? [] : [{ code: "webhook_failed", facts: webhookFailure.facts }];
-}
-
-function lostRemovals({ metadata: { removals_lost_since: at } }: LocalPeer): Fault[] {
-  return at === undefined ? [] : [fault("removals_lost", { at })];
 }
 
 function uplinks({ dataplane }: LocalPeer): Fault[] {

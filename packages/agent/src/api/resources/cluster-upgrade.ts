@@ -12,6 +12,8 @@ const BEFORE_UPGRADE: ReadonlySet<OperationName> = new Set([
   "getLive",
   "getReady",
   "getIdentity",
+  // A restored host is released first.
+  "dismissConflict",
   "surveyUpgrade",
   "upgradeCluster",
 ]);

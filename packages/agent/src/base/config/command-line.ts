@@ -56,8 +56,8 @@ export function helpText(): string {
   return `arctic-agent: one host's part in an Arctic cluster.
 
 Usage: arctic-agent [--config FILE]
-       arctic-agent backup FILE [--config FILE]     saves the peer's identity and state to a new file (0600), online
-       arctic-agent restore FILE [--config FILE]    restores a backup into an empty state directory
+       arctic-agent backup FILE [--config FILE]     as root: saves the state, settings and keys to a new file (0600), online
+       arctic-agent restore FILE [--config FILE]    as root: restores them, and keeps the state that it replaces
        arctic-agent --help | --version
 
 Settings (name, default, meaning), from the environment or from the file. The environment wins.

@@ -4,11 +4,15 @@ import { type AgentConfig, FIELDS, fileKeyOf, ROWS, SETTINGS, type Setting } fro
 /** The configuration file if `--config` is not given. If it does not exist, only the environment is used. */
 export const DEFAULT_CONFIG_PATH = "/etc/arctic/agent.yaml";
 
-type Environment = Readonly<Record<string, string | undefined>>;
+export type Environment = Readonly<Record<string, string | undefined>>;
 export type ConfigResult =
   | { readonly ok: true; readonly config: AgentConfig }
   /** One line for each invalid value, starting with the variable's name or the position in the file. */
   | { readonly ok: false; readonly problems: readonly string[] };
+
+export function ownEnvironment(): Environment {
+  return process.env;
+}
 
 /** Reads the settings from the environment only. */
 export function configFromEnvironment(environment: Environment = process.env): ConfigResult {

@@ -17,6 +17,9 @@ import { dirname } from "node:path";
 /** Files with secrets belong to one owner, have the mode 0600, and are never opened through a symlink. */
 const CREATE_EXCLUSIVE = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_NOFOLLOW;
 
+/** Gives a new file another owner or mode. */
+type Adjust = (descriptor: number) => void;
+
 /** Creates the directory (0700) if it is missing. Throws if other users can write to it. */
 export function prepareStateDir(path: string): void {
   mkdirSync(path, { recursive: true, mode: 0o700 });
@@ -27,7 +30,7 @@ export function prepareStateDir(path: string): void {
 
 /** Throws if the directory belongs to another user, because that user could not read the files that this process creates. */
 export function checkOwnDirectory(path: string): void {
-  if (statSync(path).uid !== ownUid()) throw new Error(`${path} belongs to another user: run this as the agent's user`);
+  if (statSync(path).uid !== ownUid()) throw new Error(`${path} belongs to another user: run this as root`);
 }
 
 /**
@@ -36,11 +39,6 @@ export function checkOwnDirectory(path: string): void {
  */
 export function readSecretFile(path: string): string | undefined {
   return withSecretFile(path, (descriptor) => readFileSync(descriptor, "utf8").replace(/\n$/, ""));
-}
-
-/** Throws if the file is not safe to use. */
-export function checkSecretFile(path: string): void {
-  withSecretFile(path, () => undefined);
 }
 
 function withSecretFile<T>(path: string, use: (descriptor: number) => T): T | undefined {
@@ -59,12 +57,13 @@ function withSecretFile<T>(path: string, use: (descriptor: number) => T): T | un
   }
 }
 
-/** Creates a new file. Throws if it exists. */
-export function createSecretFile(path: string, text: string): void {
+/** Creates a new file. A text gets a final newline. Throws if the file exists. */
+export function createSecretFile(path: string, content: string | Uint8Array, adjust?: Adjust): void {
   const descriptor = openSync(path, CREATE_EXCLUSIVE, 0o600);
   try {
     // Unlike `writeSync`, this throws if a full disk causes a partial write.
-    writeFileSync(descriptor, `${text}\n`);
+    writeFileSync(descriptor, typeof content === "string" ? `${content}\n` : content);
+    adjust?.(descriptor);
     fsyncSync(descriptor);
   } catch (error) {
     unlinkSync(path);
@@ -75,25 +74,10 @@ export function createSecretFile(path: string, text: string): void {
   syncDirectory(dirname(path));
 }
 
-/** Creates an empty file for another writer. Throws if it exists. */
-export function createEmptySecretFile(path: string): void {
-  closeSync(openSync(path, CREATE_EXCLUSIVE, 0o600));
-}
-
-/** Syncs the file to disk. */
-export function syncFile(path: string): void {
-  const descriptor = openSync(path, constants.O_RDWR | constants.O_NOFOLLOW);
-  try {
-    fsyncSync(descriptor);
-  } finally {
-    closeSync(descriptor);
-  }
-}
-
 /** Writes a new file and renames it over the old file. */
-export function replaceSecretFile(path: string, text: string): void {
+export function replaceSecretFile(path: string, content: string | Uint8Array, adjust?: Adjust): void {
   removeFile(`${path}.new`);
-  createSecretFile(`${path}.new`, text);
+  createSecretFile(`${path}.new`, content, adjust);
   renameFile(`${path}.new`, path);
 }
 
@@ -118,5 +102,5 @@ export function syncDirectory(path: string): void {
 }
 
 function ownUid(): number {
-  return process.getuid?.() ?? 0;
+  return process.geteuid?.() ?? 0;
 }

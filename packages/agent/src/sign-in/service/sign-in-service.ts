@@ -18,7 +18,6 @@ import { DelegatedService, type ServiceParts } from "./delegated-service.ts";
 const DEBOUNCE_MS = 50;
 const CHECK_MS = 500;
 const RETRY_MS = 5_000;
-const AWAITS_MEMBER = fault("sign_in_failed", { cause: "restored" });
 const DECISION_KINDS = ["policy", "credential", "rotation", "admission", "revocation", DEVICE_LOG];
 
 /** Runs the sign-in page and the renewals while the delegation lists this gateway, and cleans up afterwards. */
@@ -103,11 +102,10 @@ export class SignInService implements SignInControl {
   #follow(peer: LocalPeer): void {
     const before = { fault: this.#fault, running: this.#running };
     try {
-      const delegation = ownDelegation(peer);
-      const isWaiting = awaitsMember(peer);
-      if (isWaiting) this.#schedule(peer, CHECK_MS);
-      else this.#apply(peer, delegation);
-      this.#fault = isWaiting && delegation !== undefined ? AWAITS_MEMBER : undefined;
+      // A restored gateway would renew the leases of removed people, and overwrite its own later records.
+      if (peer.restoreHold.isHolding) this.#schedule(peer, CHECK_MS);
+      else this.#apply(peer, ownDelegation(peer));
+      this.#fault = undefined;
     } catch (error) {
       if (this.#fault === undefined) this.#parts.log.error("sign_in.not_stored", { reason: messageOf(error) });
       this.#fault = fault("sign_in_failed", { cause: "not_stored", error: messageOf(error) });
@@ -138,18 +136,6 @@ export class SignInService implements SignInControl {
       withdrawEverybody(peer);
     }
   }
-}
-
-/**
- * A restored gateway writes no people until a member has returned its later records, however long that takes. It would
- * overwrite them. Throws if the disk fails.
- */
-function awaitsMember(peer: LocalPeer): boolean {
-  const { awaits_member, ...rest } = peer.metadata;
-  if (awaits_member !== true) return false;
-  if (peer.node.cluster.hasSynced !== true && peer.otherAgents().length > 0) return true;
-  peer.storeMetadata(rest);
-  return false;
 }
 
 function mayChangeDecisions(notice: PeerNotice): boolean {

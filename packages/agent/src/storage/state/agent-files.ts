@@ -12,6 +12,7 @@ export const historyPath = (stateDir: string): string => join(stateDir, "history
 export const notificationsPath = (stateDir: string): string => join(stateDir, "notifications.json");
 export const linkHistoryPath = (stateDir: string): string => join(stateDir, "link-history.sqlite");
 export const signInPath = (stateDir: string): string => join(stateDir, "sign-in.sqlite");
+export const restoreMarkPath = (stateDir: string): string => join(stateDir, "restored.json");
 export const peerKeyPath = (stateDir: string): string => join(stateDir, "peer.key");
 
 /** Renames a damaged file that the agent can run without, and logs the consequence of losing it. */

@@ -1,72 +1,72 @@
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync, statSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
-import { type Millis, rfc3339FromMs } from "@arctic/core";
-import {
-  checkOwnDirectory,
-  createEmptySecretFile,
-  readSecretFile,
-  removeFile,
-  renameFile,
-  syncFile,
-} from "../../base/host/secret-file.ts";
+import { type Millis, type PeerId, rfc3339FromMs } from "@arctic/core";
+import { asOwner } from "../../base/host/owner.ts";
+import { checkOwnDirectory, readSecretFile, replaceSecretFile } from "../../base/host/secret-file.ts";
 import { checkIntegrity } from "../store/database-file.ts";
 import { metadataOf } from "../store/sqlite-store.ts";
-import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
-
-/** The table of a backup that holds the other files of the state directory, by name. */
-export const BACKUP_TABLE = "backup";
+import { databasePath } from "./agent-files.ts";
+import { bytesFromBackup, OTHER_DATABASES, TEXT_FILES, withPrivateFile } from "./backup-file.ts";
+import { readHostFiles } from "./host-files.ts";
 
 /**
- * Writes a snapshot of the peer's identity and state into one new file (0600), a SQLite database. The agent may keep
- * running. Returns a sentence for the operator. Throws an Error that says what is wrong, and then leaves no file.
+ * Writes a snapshot of the peer's identity and state, and of the files at `hostPaths`, into one new file (0600). The agent
+ * may keep running. Returns a report for the operator. Throws an Error that says what is wrong, and then leaves no file.
  */
-export function backUp(stateDir: string, file: string, now: Millis): string {
-  const source = databasePath(stateDir);
-  if (!existsSync(source))
+export function backUp(stateDir: string, file: string, now: Millis, hostPaths: readonly string[] = []): string {
+  if (!existsSync(databasePath(stateDir)))
     throw new Error(`${stateDir} is not the state directory of an agent: set ARCTIC_STATE_DIR to the right one`);
   if (existsSync(file)) throw new Error(`${file} already exists: choose another name for the backup`);
+  if (!existsSync(dirname(file))) throw new Error(`the folder ${dirname(file)} does not exist: create it first`);
+  const owner = statSync(stateDir);
+  const { peer, ...state } = asOwner(owner, () => readState(stateDir));
+  const hostFiles = readHostFiles(hostPaths, owner);
+  const madeAt = rfc3339FromMs(now);
+  replaceSecretFile(file, bytesFromBackup({ ...state, madeAt, hostFiles }));
+  return [
+    `${file} holds the peer ${peer} as of ${madeAt}, including its private key: keep it off this host, and as safe as the host`,
+    ...hostFiles.map(({ path }) => `It includes ${path}`),
+  ].join("\n");
+}
+
+function readState(stateDir: string): { peer: PeerId; database: Buffer; stateFiles: Map<string, Buffer> } {
   checkOwnDirectory(stateDir);
-  const partial = `${file}.partial`;
-  removeFile(partial);
-  createEmptySecretFile(partial);
-  try {
-    copyDatabase(source, partial);
-    const peer = addFiles(partial, stateDir, now);
-    syncFile(partial);
-    renameFile(partial, file);
-    return `${file} holds the peer ${peer} as of ${rfc3339FromMs(now)}, including its private key: keep it as safe as the host`;
-  } catch (error) {
-    removeFile(partial);
-    throw error;
+  const database = copyDatabase(databasePath(stateDir));
+  const stateFiles = new Map<string, Buffer>();
+  for (const name of TEXT_FILES) {
+    const text = readSecretFile(join(stateDir, name));
+    if (text !== undefined) stateFiles.set(name, Buffer.from(text));
   }
+  for (const name of OTHER_DATABASES)
+    if (existsSync(join(stateDir, name))) stateFiles.set(name, copyDatabase(join(stateDir, name)));
+  const peer = peerIn(stateDir);
+  if (peer === undefined || !stateFiles.has("peer.key"))
+    throw new Error(`the agent in ${stateDir} is not bootstrapped: there is nothing to back up yet`);
+  return { peer, database, stateFiles };
+}
+
+/** Returns `undefined` if the agent was never bootstrapped. Throws if the database is missing or damaged. */
+export function peerIn(stateDir: string): PeerId | undefined {
+  return reading(databasePath(stateDir), (database) => metadataOf(database)?.peer_id);
 }
 
 /** Copies the database in one read transaction, so the agent may write meanwhile. */
-function copyDatabase(source: string, target: string): void {
-  const database = new DatabaseSync(source, { readOnly: true });
-  try {
-    database.exec("PRAGMA busy_timeout = 5000");
-    checkIntegrity(database, source);
-    database.prepare("VACUUM INTO ?").run(target);
-  } finally {
-    database.close();
-  }
+function copyDatabase(source: string): Buffer {
+  return withPrivateFile((target) => {
+    reading(source, (database) => {
+      checkIntegrity(database, source);
+      database.prepare("VACUUM INTO ?").run(target);
+    });
+    return readFileSync(target);
+  });
 }
 
-function addFiles(path: string, stateDir: string, now: Millis): string {
-  const key = readSecretFile(peerKeyPath(stateDir));
-  const tls = readSecretFile(tlsPath(stateDir));
-  const database = new DatabaseSync(path);
+function reading<T>(path: string, read: (database: DatabaseSync) => T): T {
+  const database = new DatabaseSync(path, { readOnly: true });
   try {
-    const metadata = metadataOf(database);
-    if (metadata === undefined || key === undefined)
-      throw new Error(`the agent in ${stateDir} is not bootstrapped: there is nothing to back up yet`);
-    database.exec(`CREATE TABLE ${BACKUP_TABLE} (name TEXT PRIMARY KEY, content TEXT NOT NULL) STRICT`);
-    const put = database.prepare(`INSERT INTO ${BACKUP_TABLE} VALUES (?, ?)`);
-    put.run("made_at", rfc3339FromMs(now));
-    put.run("peer.key", key);
-    if (tls !== undefined) put.run("tls.pem", tls);
-    return metadata.peer_id;
+    database.exec("PRAGMA busy_timeout = 5000");
+    return read(database);
   } finally {
     database.close();
   }

@@ -12,6 +12,7 @@ import { openSqliteStore } from "../store/sqlite-store.ts";
 import type { LocalMetadata, StoredOutcome } from "../store/store.ts";
 import { databasePath, peerKeyPath, recoveryTokenPath, reservePath } from "./agent-files.ts";
 import { loadIdentity } from "./peer-key.ts";
+import { applyStagedState } from "./staged-state.ts";
 import { loadTlsIdentity } from "./tls-files.ts";
 
 /** An agent's state on disk. */
@@ -46,6 +47,7 @@ function openFiles(
 ): AgentState {
   const { clock, crypto, log, meters } = dependencies;
   prepareStateDir(stateDir);
+  applyStagedState(stateDir);
   if (sizeOf(databasePath(stateDir)) === 0 && existsSync(peerKeyPath(stateDir)))
     throw incompleteError(databasePath(stateDir), peerKeyPath(stateDir));
   // Release the reserve, because startup may need its space on a full disk. The guarded store fills it again.

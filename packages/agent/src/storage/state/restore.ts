@@ -1,135 +1,105 @@
-import { copyFileSync, existsSync } from "node:fs";
-import { DatabaseSync } from "node:sqlite";
-import { bytesFromBase64url, isTombstone, type PeerBody, type SignedRecord } from "@arctic/core";
-import { isFollower } from "@arctic/core/access";
-import {
-  checkOwnDirectory,
-  checkSecretFile,
-  createEmptySecretFile,
-  prepareStateDir,
-  removeFile,
-  renameFile,
-  replaceSecretFile,
-  syncFile,
-} from "../../base/host/secret-file.ts";
-import { checkIntegrity, lockFor } from "../store/database-file.ts";
-import { migrate } from "../store/migrations.ts";
-import { metadataOf } from "../store/sqlite-store.ts";
-import type { LocalMetadata } from "../store/store.ts";
-import { databasePath, peerKeyPath, tlsPath } from "./agent-files.ts";
-import { BACKUP_TABLE } from "./backup.ts";
-import { commitPeerKey, preparePeerKey } from "./peer-key.ts";
+import { chownSync, existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { asOwner, isRoot, type Owner, ownerNamed } from "../../base/host/owner.ts";
+import { checkOwnDirectory, createSecretFile, prepareStateDir } from "../../base/host/secret-file.ts";
+import { DatabaseInUse } from "../store/database-file.ts";
+import { databasePath } from "./agent-files.ts";
+import { peerIn } from "./backup.ts";
+import { backupFromBytes, type OpenedBackup } from "./backup-file.ts";
+import { BESIDE, type RestoredHostFiles, restoreHostFiles } from "./host-files.ts";
+import { readRestoreMark, writeRestoreMark } from "./restore-mark.ts";
+import { applyStagedState, replacedPath, stageState } from "./staged-state.ts";
+
+/** The state directory of the packages, which belongs to the user `arctic`. */
+const PACKAGE_STATE_DIR = "/var/lib/arctic/agent";
 
 /**
- * Restores a backup's identity and state into a state directory without a peer. The backup may be old: when the peer
- * starts, it first fetches its newer records from its neighbours. Returns a sentence for the operator. Throws an Error
- * that says what is wrong. Nothing is overwritten.
+ * Restores a backup. The replaced state is kept, and the restored peer starts on hold. If an agent runs, the state
+ * remains staged until that agent has restarted. Returns a report for the operator. Throws an Error that says what is wrong.
+ * @param onHostFiles is called when the host's files are back. It returns the state directory that the settings then name.
  */
-export function restore(file: string, stateDir: string): string {
-  if (!existsSync(file)) throw new Error(`${file} does not exist`);
-  checkSecretFile(file);
-  prepareStateDir(stateDir);
-  checkOwnDirectory(stateDir);
-  const lock = lockFor(databasePath(stateDir));
-  const made = `${databasePath(stateDir)}.restored`;
+export function restore(
+  file: string,
+  presentStateDir: string,
+  onHostFiles: (written: readonly string[]) => string = () => presentStateDir,
+): string {
+  const backup = readBackup(file);
+  const agent = ownerOf(presentStateDir);
+  asOwner(agent, () => refuseOtherPeer(presentStateDir, backup));
+  const hostFiles = restoreHostFiles(isRoot() ? backup.hostFiles : [], agent);
+  const stateDir = onHostFiles(hostFiles.written);
+  if (!existsSync(stateDir)) makeStateDir(stateDir, agent);
+  asOwner(statSync(stateDir), () => {
+    prepareStateDir(stateDir);
+    checkOwnDirectory(stateDir);
+    applyUnlessRunning(stateDir);
+    refuseOtherPeer(stateDir, backup);
+    stageState(stateDir, (folder) => writeState(folder, backup));
+    applyUnlessRunning(stateDir);
+  });
+  return reportOf(backup, stateDir, hostFiles);
+}
+
+function readBackup(file: string): OpenedBackup {
+  const found = statSync(file, { throwIfNoEntry: false });
+  if (found === undefined) throw new Error(`${file} does not exist`);
+  if (!found.isFile()) throw new Error(`${file} is not a regular file`);
+  if ((found.mode & 0o077) !== 0) throw new Error(`other users can read ${file}: run chmod 600 ${file}`);
+  const backup = backupFromBytes(readFileSync(file), file);
+  // Whoever can write the backup chooses these files, and could become root through them.
+  if (isRoot() && found.uid !== 0 && backup.hostFiles.length > 0)
+    throw new Error(`${file} holds root's files, but belongs to another user: if you trust it, run chown root ${file}`);
+  return backup;
+}
+
+function ownerOf(stateDir: string): Owner {
+  const own = { uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 };
+  const found = statSync(stateDir, { throwIfNoEntry: false });
+  return found ?? (stateDir === PACKAGE_STATE_DIR ? ownerNamed("arctic") : undefined) ?? own;
+}
+
+function makeStateDir(stateDir: string, { uid, gid }: Owner): void {
+  mkdirSync(stateDir, { recursive: true, mode: 0o700 });
+  if (isRoot()) chownSync(stateDir, uid, gid);
+}
+
+/** The wrong file would take this host out of its cluster, and clone another host. */
+function refuseOtherPeer(stateDir: string, backup: OpenedBackup): void {
+  let present: string | undefined;
   try {
-    refusePeer(stateDir);
-    removeFile(made);
-    createEmptySecretFile(made);
-    copyFileSync(file, made);
-    const contents = extractFiles(made, file);
-    syncFile(made);
-    putInPlace(stateDir, made, contents);
-    const holds = `${stateDir} holds the peer ${contents.peer} as of ${contents.madeAt}`;
-    if (!contents.isAlone) return `${holds}: start the agent, and it gets its later changes back from its peers`;
-    return `${holds}.\nWarning: the backup's cluster has no second peer, so removals since then cannot be preserved. When you start the agent, deleted devices and rules and revoked credentials work again. Remove them again at once, and then run: arctic conflicts dismiss lost-removals`;
-  } finally {
-    removeFile(made);
-    lock.close();
+    present = peerIn(stateDir);
+  } catch {
+    // A missing or damaged database is the usual reason for a restore.
   }
-}
-
-interface BackupContents {
-  readonly peer: string;
-  readonly madeAt: string;
-  /** True if the backup knows no other agent, which could return later changes. */
-  readonly isAlone: boolean;
-  readonly secretKey: Uint8Array;
-  readonly tls: string | undefined;
-}
-
-/** Throws if the state directory contains a peer. Overwriting its key would lose that peer. */
-function refusePeer(stateDir: string): void {
-  const isFree = !existsSync(peerKeyPath(stateDir)) && isWithoutPeer(databasePath(stateDir));
-  if (isFree) return;
+  if (present === undefined || present === backup.peer) return;
   throw new Error(
-    `${stateDir} already contains a peer or a damaged database, and restore overwrites nothing: move it away first (mv ${stateDir} ${stateDir}.old)`,
+    `${stateDir} contains the peer ${present}, but the backup is of ${backup.peer}. To replace that peer, stop the agent and move its state away first (mv ${stateDir} ${stateDir}.old)`,
   );
 }
 
-/** Whether the database is missing, or is the empty database of an agent that was never bootstrapped. */
-function isWithoutPeer(path: string): boolean {
-  if (!existsSync(path)) return true;
+function writeState(folder: string, { database, stateFiles, madeAt, otherPeers }: OpenedBackup): void {
+  createSecretFile(databasePath(folder), database);
+  for (const [name, content] of stateFiles) createSecretFile(join(folder, name), content);
+  // The backup of a peer that was on hold is as old as the backup before it.
+  if (readRestoreMark(folder) === undefined) writeRestoreMark(folder, { made_at: madeAt, peers: otherPeers });
+}
+
+function applyUnlessRunning(stateDir: string): void {
   try {
-    const database = new DatabaseSync(path);
-    try {
-      return metadataOf(database) === undefined;
-    } finally {
-      database.close();
-    }
-  } catch {
-    return false;
+    applyStagedState(stateDir);
+  } catch (error) {
+    if (!(error instanceof DatabaseInUse)) throw error;
   }
 }
 
-/** Removes the table of files from the copy and returns its content. The copy is then a normal database of this version. */
-function extractFiles(path: string, file: string): BackupContents {
-  const database = new DatabaseSync(path);
-  try {
-    checkIntegrity(database, file);
-    const hasTable = database.prepare("SELECT 1 FROM sqlite_schema WHERE name = ?").get(BACKUP_TABLE) !== undefined;
-    if (!hasTable) throw new Error(`${file} is not a backup of arctic-agent`);
-    migrate(database, file);
-    const text = (name: string) =>
-      database.prepare(`SELECT content FROM ${BACKUP_TABLE} WHERE name = ?`).get(name)?.content;
-    const secretKey = bytesFromBase64url(String(text("peer.key")));
-    const metadata = metadataOf(database);
-    if (metadata === undefined || secretKey?.length !== 32) throw new Error(`${file} contains no peer`);
-    const tls = text("tls.pem");
-    const contents = {
-      peer: metadata.peer_id,
-      madeAt: String(text("made_at")),
-      isAlone: !hasOtherAgent(database, metadata.peer_id),
-      secretKey,
-      tls: tls === undefined ? undefined : String(tls),
-    };
-    const noted: LocalMetadata = contents.isAlone
-      ? { removals_lost_since: contents.madeAt, ...metadata }
-      : { ...metadata, awaits_member: true };
-    database.prepare("UPDATE fact SET document = ? WHERE name = 'facts'").run(JSON.stringify(noted));
-    database.exec(`PRAGMA secure_delete = ON; DROP TABLE ${BACKUP_TABLE}`);
-    return contents;
-  } finally {
-    database.close();
-  }
-}
-
-function hasOtherAgent(database: DatabaseSync, self: string): boolean {
-  const rows = database.prepare("SELECT document FROM record WHERE key LIKE 'peer|%'").all();
-  return rows
-    .map(({ document }) => JSON.parse(String(document)) as SignedRecord)
-    .some((record) => record.owner !== self && !isTombstone(record) && !isFollower(record.body as unknown as PeerBody));
-}
-
-/**
- * Moves the files into place in the same order as a bootstrap. If the process is killed, the host has either no peer or
- * a complete peer.
- */
-function putInPlace(stateDir: string, made: string, { secretKey, tls }: BackupContents): void {
-  const path = databasePath(stateDir);
-  preparePeerKey(stateDir, secretKey);
-  if (tls !== undefined) replaceSecretFile(tlsPath(stateDir), tls);
-  for (const suffix of ["-wal", "-shm"]) removeFile(`${path}${suffix}`);
-  renameFile(made, path);
-  commitPeerKey(stateDir);
+function reportOf(backup: OpenedBackup, stateDir: string, { written, kept }: RestoredHostFiles): string {
+  const skipped = isRoot() ? [] : backup.hostFiles;
+  return [
+    `Restored the peer ${backup.peer} as of ${backup.madeAt} into ${stateDir}. Any earlier state is kept in ${replacedPath(stateDir)}.`,
+    ...written.map((path) => `Restored ${path}`),
+    ...kept.map((path) => `Kept this host's ${path}. The backup's version is ${path}${BESIDE}`),
+    ...skipped.map(({ path }) => `Skipped ${path}, which only root can restore`),
+    "The backup does not know what was deleted or revoked since. So this host admits no device, traffic or credential until " +
+      "a member has returned the later changes. If no member can, run as root on this host: arctic status",
+  ].join("\n");
 }

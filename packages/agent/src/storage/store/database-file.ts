@@ -42,7 +42,7 @@ export class UnusableDatabase extends Error {
 export function incompleteError(path: string, other: string): Error {
   return new UnusableDatabase(
     "incomplete",
-    `${path} is missing or empty, but ${other} exists, and was left unchanged: copy all of ${dirname(path)} again, or move it away and restore a backup in its place with arctic-agent restore FILE`,
+    `${path} is missing or empty, but ${other} exists, and was left unchanged: copy all of ${dirname(path)} again, or restore a backup with arctic-agent restore FILE`,
   );
 }
 
@@ -61,7 +61,7 @@ export function checkIntegrity(database: DatabaseSync, path: string): void {
   if (verdict === "ok") return;
   throw new UnusableDatabase(
     "damaged",
-    `${path} is damaged (${verdict.replace(/\s+/g, " ").slice(0, 200)}) and was left unchanged: move ${dirname(path)} away and restore a backup in its place with arctic-agent restore FILE`,
+    `${path} is damaged (${verdict.replace(/\s+/g, " ").slice(0, 200)}) and was left unchanged: restore a backup with arctic-agent restore FILE`,
   );
 }
 
@@ -73,6 +73,8 @@ function verdictOn(database: DatabaseSync): string {
     throw error;
   }
 }
+
+export class DatabaseInUse extends Error {}
 
 /** Locks the database for this process, so that two agents never write it. The kernel releases the lock when the process ends. */
 export function lockFor(path: string): DatabaseSync {
@@ -87,7 +89,7 @@ export function lockFor(path: string): DatabaseSync {
   } catch (error) {
     lock.close();
     if (isSqliteError(error) && (error.errcode & 0xff) === SQLITE_BUSY)
-      throw new Error(`another agent uses ${path}: stop it, or give this agent a different ARCTIC_STATE_DIR`);
+      throw new DatabaseInUse(`another agent uses ${path}: stop it, or give this agent a different ARCTIC_STATE_DIR`);
     throw error;
   }
 }

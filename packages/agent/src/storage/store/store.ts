@@ -59,9 +59,8 @@ export const localMetadataSchema = z.object({
     .optional(),
   /** Set by an operator. Replaces the configured or detected addresses. */
   announced_addresses: z.array(address).optional(),
-  /** The date of a restored backup that had no second peer to return later removals. Present until it is dismissed. */
+  /** These two fields marked a restore in 0.8. `RestoreHold` takes them over. */
   removals_lost_since: z.string().optional(),
-  /** Present from a restore until a member has returned the later changes, or an operator has dismissed them. */
   awaits_member: z.boolean().optional(),
   /** Present if this host has replaced a member. A member that was offline then still needs the claim. */
   succession: successionClaimSchema.optional(),

@@ -42,6 +42,7 @@ it("a peer keeps its latest settings when a disk failure makes it create its nod
     clock,
     roots: authority.roots,
     store: { ...memory, commit },
+    stateDir: "/nonexistent",
     transport: createMemoryNetwork().transport("192.0.2.1:1"),
     log: silentLog,
     heartbeatEveryMs: 1000,

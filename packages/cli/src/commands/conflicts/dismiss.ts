@@ -1,5 +1,5 @@
 import type { Client, Conflict } from "@arctic/client";
-import { conflictText } from "@arctic/controlplane";
+import { conflictText, isEnded } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
@@ -11,7 +11,7 @@ const LOST_REMOVALS = "lost-removals";
 export default class ConflictsDismiss extends PolicyCommand {
   static override summary = "Accept the version that was kept, and stop reporting the conflict.";
   static override description =
-    "To get the discarded change instead, make that change again. The subject lost-removals dismisses the warning that follows the restore of a cluster's only peer.";
+    "To get the discarded change instead, make that change again. The subject lost-removals opens a restored host that no member answers, with the access in its backup. Run it as root on that host, first with --dry-run, which lists that access.";
   static override examples = ["arctic conflicts dismiss rule:web"];
   static override args = {
     subject: Args.string({
@@ -26,13 +26,20 @@ export default class ConflictsDismiss extends PolicyCommand {
     const { args, flags } = await this.parse(ConflictsDismiss);
     const { client } = await this.connect(flags);
     const wanted = args.subject.trim().toLowerCase();
+    if (wanted === LOST_REMOVALS) {
+      if (flags["dry-run"]) {
+        const access = await accessOfBackup(client);
+        const lines = Object.entries(access).map(([what, names]) => oneLine(`${what}: ${names.join(", ") || "none"}`));
+        return this.print(flags, access, () => [...lines, "Nothing was changed."].join("\n"));
+      }
+      // A restore has no kept version.
+      await client.dismissConflict({ subject: LOST_REMOVALS, kept: {} as Conflict["kept"] });
+      return this.print(flags, { dismissed: wanted }, () => "Accepted the backup. The restored host is open again.");
+    }
     const matching = (await client.allConflicts()).filter(({ subject, name }) =>
       [subject.toLowerCase(), name.toLowerCase()].includes(wanted),
     );
     const [conflict] = matching;
-    if (wanted === LOST_REMOVALS && !(await this.mayChange(client, [], flags))) return;
-    if (wanted === LOST_REMOVALS && (await dismissLostRemovals(client)))
-      return this.print(flags, { dismissed: wanted }, () => "Dismissed the warning about lost removals.");
     if (conflict === undefined)
       throw new Failure(EXIT.general, "NOT_FOUND", `${args.subject} has no conflict.`, {
         next: "See arctic conflicts list.",
@@ -51,15 +58,16 @@ export default class ConflictsDismiss extends PolicyCommand {
   }
 }
 
-/** Dismisses the warning on each peer that reports it. Returns false if no peer does. */
-async function dismissLostRemovals(client: Client): Promise<boolean> {
-  const restored = (await client.allPeers()).filter(({ faults }) =>
-    faults?.some(
-      ({ code, facts }) => code === "removals_lost" || (code === "sign_in_failed" && facts.cause === "restored"),
-    ),
-  );
-  // The warning has no kept version.
-  const notice = { subject: LOST_REMOVALS, kept: {} as Conflict["kept"] };
-  for (const { id } of restored) await client.viaPeer(id).dismissConflict(notice);
-  return restored.length > 0;
+/** Lists, by name, everything that gives access at the answering peer. */
+async function accessOfBackup(client: Client): Promise<Record<string, string[]>> {
+  const namesOf = (items: readonly { readonly name: string }[]): string[] => items.map(({ name }) => name);
+  return {
+    peers: namesOf((await client.allPeers()).filter((peer) => !isEnded(peer))),
+    credentials: (await client.allCredentials()).map(({ name, client_id }) => name ?? client_id),
+    devices: namesOf(await client.allDevicesWithEnrolled()),
+    people: namesOf(await client.allPeople()),
+    rules: namesOf(await client.allRules()),
+    services: namesOf(await client.allServices()),
+    tickets: (await client.listTickets()).tickets.map(({ id }) => id),
+  };
 }

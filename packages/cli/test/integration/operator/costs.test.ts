@@ -67,11 +67,21 @@ describe("a cluster with one peer", () => {
     await lone.founder.ok("access allow --name of-eva --from eva --to hq");
   });
   afterAll(() => lone?.remove());
+  const asRoot = (): string =>
+    `--url https://${lone.agent.address()} --recovery-token-file ${lone.agent.config.stateDir}/recovery.token`;
 
   test("cluster init --force lists what the cluster loses before it asks", async () => {
     const { code, stderr } = await lone.founder.run("cluster init --force");
     expect(code).toBe(2);
     expect(stderr).toContain(`when this peer gets a new cluster, its present cluster ${LOSSES}`);
+    expect(await lone.client.allRules()).toHaveLength(1);
+  });
+
+  test("init --force lists it too, and names the harmless way for a lost secret", async () => {
+    const { code, stderr } = await lone.founder.run(`init --force ${asRoot()}`);
+    expect(code).toBe(2);
+    expect(stderr).toContain(LOSSES);
+    expect(stderr).toContain("arctic license operator-key");
     expect(await lone.client.allRules()).toHaveLength(1);
   });
 
@@ -84,18 +94,26 @@ describe("a cluster with one peer", () => {
     expect((await office.founder.run(line)).stderr).toContain(`when lone is added, its present cluster ${LOSSES}`);
   });
 
-  test("status reports the removals that a restore has lost, until they are dismissed", async () => {
+  test("after a restore, only root reviews and removes access, and then opens the host", async () => {
     const { stateDir } = lone.agent.config;
     backUp(stateDir, lone.at("backup"), Date.now());
     await lone.agent.restart(() => {
       rmSync(stateDir, { recursive: true });
       restore(lone.at("backup"), stateDir);
     });
-    const status = async () => (await lone.founder.run("status")).stdout;
-    await expect.poll(status, { timeout: 30_000 }).toContain("arctic conflicts dismiss lost-removals");
-    expect(await lone.founder.ok("conflicts dismiss lost-removals")).toContain("Dismissed the warning");
-    expect(await status()).not.toContain("lost-removals");
-    expect((await lone.founder.run("conflicts dismiss lost-removals")).stderr).toContain("has no conflict");
+    for (const line of ["status", "devices list", "conflicts dismiss lost-removals"])
+      expect(await lone.founder.run(line)).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining("root on that host"),
+      });
+    const root = (line: string): Promise<string> => lone.founder.ok(`${line} ${asRoot()}`);
+    await expect.poll(() => root("status"), { timeout: 30_000 }).toContain("arctic conflicts dismiss lost-removals");
+    expect(await root("conflicts dismiss lost-removals --dry-run")).toContain("devices: eva\n");
+    await root("access delete of-eva --yes");
+    expect(await root("conflicts dismiss lost-removals")).toContain("open again");
+    expect(await lone.founder.ok("status")).not.toContain("lost-removals");
+    expect(await lone.founder.ok("access list")).not.toContain("of-eva");
+    expect((await lone.founder.run("conflicts dismiss lost-removals")).stderr).toContain("no lost removals");
   });
 });
 

@@ -28,6 +28,8 @@ const UNSENT_BYTES = 128 * 1024;
 export function prepareLanSocket(fd: number): void {
   closeWith(fd, "reset");
   setOption(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+  // Otherwise the kernel takes the urgent byte out of the stream (RFC 6093).
+  setOption(fd, SOL_SOCKET, SO_OOBINLINE, 1);
   setOption(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, UNSENT_BYTES);
   setOption(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEP_ALIVE.idleS);
   setOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEP_ALIVE.probeEveryS);
@@ -157,6 +159,7 @@ const LINGER = { reset: Buffer.from([1, 0, 0, 0, 0, 0, 0, 0]), end_of_stream: Bu
 const IP_OPTIONS = { 4: { level: 0, trafficClass: 1, hops: 2 }, 6: { level: 41, trafficClass: 67, hops: 16 } } as const;
 const SO_ERROR = 4;
 const SO_KEEPALIVE = 9;
+const SO_OOBINLINE = 10;
 const SO_LINGER = 13;
 const IPPROTO_TCP = 6;
 const TCP_NODELAY = 1;
