@@ -1,4 +1,4 @@
-/** A gateway's client secrets, refresh tokens and renewal times. They are in a private SQLite file that no backup includes. */
+/** A gateway's client secrets, refresh tokens and renewal times. They are in a private SQLite file. */
 import { existsSync } from "node:fs";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import type { Log } from "../../base/host/log.ts";
