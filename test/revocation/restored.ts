@@ -2,9 +2,12 @@
 import { CARETAKER, type Cluster } from "./cluster.ts";
 import { Violation } from "./judge.ts";
 import type { Site } from "./site.ts";
+import { forgetSpentTokens } from "./tokens.ts";
 
 /** Waits for a member's answer. Without a member, the site must admit no key and no credential until root accepts the backup. */
 export async function openRestored(cluster: Cluster, site: Site, log: string[]): Promise<void> {
+  // A backup's refresh tokens may have been used since, which the gateway cannot know.
+  if (site === cluster.hq) forgetSpentTokens();
   const isHeld = async (): Promise<boolean> =>
     (await site.client.getPeer(site.peerId)).faults?.some(({ code }) => code === "removals_lost") === true;
   if (cluster.running.length > 1) {

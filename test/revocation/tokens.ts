@@ -15,11 +15,13 @@ const NO_LOG: Log = { debug() {}, info() {}, warn() {}, error() {} };
 
 const spent = new Set<string>();
 let reused: string | undefined;
+let issued = 0;
 
 Provider.prototype.renew = async (_delegation, token, onRotated) => {
   if (spent.has(token)) reused = token;
   spent.add(token);
-  onRotated(`token ${spent.size}`);
+  issued += 1;
+  onRotated(`token ${issued}`);
   return undefined;
 };
 

@@ -270,6 +270,8 @@ describe("a backup and its restore", () => {
     const file = join(directory, "backup.arctic");
     expect(await command("backup", file, "a")).toMatchObject({ code: 0 });
     expect(await command("restore", file, "twin")).toMatchObject({ code: 0 });
+    // The members drop each twin's link for the other's, so none might stay long enough to release the copy.
+    rmSync(join(stateOf("twin"), "restored.json"));
     const twin = await start("twin");
     const auth = authOf(madeA);
     const names: string[] = [];

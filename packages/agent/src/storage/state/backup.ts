@@ -3,8 +3,14 @@ import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { type Millis, type PeerId, rfc3339FromMs } from "@arctic/core";
 import { asOwner } from "../../base/host/owner.ts";
-import { checkOwnDirectory, readSecretFile, replaceSecretFile } from "../../base/host/secret-file.ts";
-import { checkIntegrity } from "../store/database-file.ts";
+import {
+  checkOwnDirectory,
+  createSecretFile,
+  readSecretFile,
+  removeFile,
+  renameFile,
+} from "../../base/host/secret-file.ts";
+import { checkIntegrity, UnusableDatabase } from "../store/database-file.ts";
 import { metadataOf } from "../store/sqlite-store.ts";
 import { databasePath } from "./agent-files.ts";
 import { bytesFromBackup, OTHER_DATABASES, TEXT_FILES, withPrivateFile } from "./backup-file.ts";
@@ -23,7 +29,10 @@ export function backUp(stateDir: string, file: string, now: Millis, hostPaths: r
   const { peer, ...state } = asOwner(owner, () => readState(stateDir));
   const hostFiles = readHostFiles(hostPaths, owner);
   const madeAt = rfc3339FromMs(now);
-  replaceSecretFile(file, bytesFromBackup({ ...state, madeAt, hostFiles }));
+  const partial = `${file}.partial`;
+  removeFile(partial);
+  createSecretFile(partial, bytesFromBackup({ ...state, madeAt, hostFiles }));
+  renameFile(partial, file);
   return [
     `${file} holds the peer ${peer} as of ${madeAt}, including its private key: keep it off this host, and as safe as the host`,
     ...hostFiles.map(({ path }) => `It includes ${path}`),
@@ -39,7 +48,7 @@ function readState(stateDir: string): { peer: PeerId; database: Buffer; stateFil
     if (text !== undefined) stateFiles.set(name, Buffer.from(text));
   }
   for (const name of OTHER_DATABASES)
-    if (existsSync(join(stateDir, name))) stateFiles.set(name, copyDatabase(join(stateDir, name)));
+    if (existsSync(join(stateDir, name))) stateFiles.set(name, copyExpendable(join(stateDir, name)));
   const peer = peerIn(stateDir);
   if (peer === undefined || !stateFiles.has("peer.key"))
     throw new Error(`the agent in ${stateDir} is not bootstrapped: there is nothing to back up yet`);
@@ -49,6 +58,15 @@ function readState(stateDir: string): { peer: PeerId; database: Buffer; stateFil
 /** Returns `undefined` if the agent was never bootstrapped. Throws if the database is missing or damaged. */
 export function peerIn(stateDir: string): PeerId | undefined {
   return reading(databasePath(stateDir), (database) => metadataOf(database)?.peer_id);
+}
+
+function copyExpendable(source: string): Buffer {
+  try {
+    return copyDatabase(source);
+  } catch (error) {
+    if (!(error instanceof UnusableDatabase)) throw error;
+    throw new Error(`${source} is damaged: restart the agent, which sets that file aside, and try again`);
+  }
 }
 
 /** Copies the database in one read transaction, so the agent may write meanwhile. */

@@ -9,7 +9,7 @@ import { createTlsIdentity } from "../../../src/pegasus/link/certificate.ts";
 import { acceptedEndpoints, socketAddress } from "../../../src/pegasus/link/socket.ts";
 import { systemNetwork } from "../../../src/pegasus/link/system-network.ts";
 import { PeerLinks } from "../../../src/pegasus/peers/peer-links.ts";
-import { resetSocket } from "../../../src/pegasus/splice/lan-socket.ts";
+import { prepareLanSocket, resetSocket } from "../../../src/pegasus/splice/lan-socket.ts";
 import { Limiter } from "../../../src/pegasus/splice/limiter.ts";
 import { Listener } from "../../../src/pegasus/splice/listener.ts";
 import { Splice, type SpliceWatcher } from "../../../src/pegasus/splice/splice.ts";
@@ -84,6 +84,7 @@ export async function createSpliceWorld(): Promise<SpliceWorld> {
     const { mux } = links;
     const { source } = acceptedEndpoints(fd) ?? {};
     if (mux === undefined || source === undefined) return resetSocket(fd);
+    prepareLanSocket(fd);
     const flow = mux.open({
       serviceId: "svc_01ARZ3NDEKTSV4RRFFQ69G5FAV",
       source,
