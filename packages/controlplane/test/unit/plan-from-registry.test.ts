@@ -187,6 +187,7 @@ describe("the plan of a host", () => {
     const services = [service(self, ID_1, target.peerId)];
     expect(planWith(services, { licenseState: "suspended" }).services[0]?.refuse).toMatch(/license has expired/);
     expect(planWith(services, { isMember: false }).services[0]?.refuse).toMatch(/has left its cluster or was revoked/);
+    expect(planWith(services, { isRestored: true }).services[0]?.refuse).toMatch(/restored from a backup/);
     expect(planWith(services, { licenseState: "read_only" }).services[0]?.refuse).toBeUndefined();
   });
 
