@@ -81,10 +81,12 @@ export class SignInService implements SignInControl {
   }
 
   state(): SignInState {
+    this.#catchUp();
     const delegation = this.#peer && ownDelegation(this.#peer);
+    const held = delegation && this.#peer?.restoreHold.fault;
     const has_secret = delegation !== undefined && this.#parts.store.secretOf(delegation) !== undefined;
     const { port, provider = "unknown" } = this.#running?.state ?? {};
-    return { is_delegated: delegation !== undefined, port, has_secret, provider, faults: this.faults };
+    return { is_delegated: delegation !== undefined, port, has_secret, provider, faults: held ? [held] : this.faults };
   }
 
   #catchUp(): void {
