@@ -81,7 +81,7 @@ export class Cluster {
     }
     const enrolled = await enrolPeople(peers, (line) => must(line, this.hq, CARETAKER).then(() => this.converge()));
     this.people = enrolled.people;
-    await must(`credentials create --name ${LEAVER}`, this.hq, OPERATORS[0]);
+    await must(`credentials create --name ${LEAVER} --role admin`, this.hq, OPERATORS[0]);
     await this.converge();
     await this.stop(this.#allSites);
     enrolled.issueTokensAt(this.hq.stateDir);

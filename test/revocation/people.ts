@@ -130,7 +130,7 @@ export async function enrolPeople(
 ): Promise<{ people: People; issueTokensAt(stateDir: string): void }> {
   const provider = await startIdentityProvider({ redirectUris: ["https://vpn.example/callback"] });
   const { issuer } = provider;
-  const terms = `--issuer ${issuer} --client-id ${PUBLIC_CLIENT_ID} --public-client --group staff --lasts ${LEASE_DAYS}d`;
+  const terms = `--issuer ${issuer} --client-id ${PUBLIC_CLIENT_ID} --public-client --group staff=* --lasts ${LEASE_DAYS}d`;
   try {
     for (const site of Object.keys(LABEL_BY_SITE))
       await run(`sign-in setup ${terms} --peer ${site} --page-url https://${site}.example`);

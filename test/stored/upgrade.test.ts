@@ -92,8 +92,10 @@ it("refuses every secret that 0.1 refused, and the hashes that its peers know", 
 });
 
 it("lets only the upgrading client decide, also under its old id", async () => {
-  await expect(clientOf(a, file("admin.json")).createCredential()).rejects.toMatchObject({ code: "FORBIDDEN" });
-  await expect(clientOf(a, shared).createCredential()).resolves.toHaveProperty("client_secret");
+  await expect(clientOf(a, file("admin.json")).createCredential({ scopes: ["admin"] })).rejects.toMatchObject({
+    code: "FORBIDDEN",
+  });
+  await expect(clientOf(a, shared).createCredential({ scopes: ["admin"] })).resolves.toHaveProperty("client_secret");
 });
 
 it("lists and revokes an old client by its old id, and its tokens end with it", async () => {

@@ -255,12 +255,12 @@ function clientOver(session: HttpSession, extra: CallHeaders) {
         (page) => page.credentials,
       ),
     /** Creates a credential. Its secret cannot be retrieved later. */
-    createCredential: async (body: BodyOf<"createCredential"> = {}, onSecret?: OnSecret) => {
+    createCredential: async (body: BodyOf<"createCredential">, onSecret?: OnSecret) => {
       const secret = newSecret();
-      const made = await decided("createCredential", { body }, (by, { scopes }) => {
+      const made = await decided("createCredential", { body }, (by) => {
         const key = operatorKeyFrom(by.crypto, secret, { now: by.now });
         onSecret?.({ client_id: key.clientId, client_secret: secret });
-        return createNamedClient(by, key, parseScopes(scopes as string[]), body.name);
+        return createNamedClient(by, key, parseScopes(body.scopes), body.name);
       });
       return { ...made, client_secret: made.client_secret ?? verifiedSecret(made.client_id, made.client_id, secret) };
     },
@@ -269,13 +269,16 @@ function clientOver(session: HttpSession, extra: CallHeaders) {
       const login = prepareLogin();
       const key = operatorKeyFrom(crypto, login.clientSecret, { now: systemClock.now() });
       const body = { ...terms, ...login.body, client_id: key.clientId };
-      const reply = await decided("createLogin", { body }, (by, { scopes }) =>
-        createNamedClient(by, key, parseScopes(terms.scopes?.length ? terms.scopes : (scopes as string[])), terms.name),
+      const reply = await decided("createLogin", { body }, (by) =>
+        createNamedClient(by, key, parseScopes(terms.scopes), terms.name),
       );
       return { ticket: login.textFor(reply), client_id: key.clientId, expires_at: reply.expires_at };
     },
     redeemLogin: (body: BodyOf<"redeemLogin">) => call("redeemLogin", { body }),
-    /** Revokes a credential. Its decisions up to `decisions_until` (default: now) and its removals remain valid. */
+    /**
+     * Revokes a credential. Its decisions up to `decisions_until` (default: now) and its removals remain valid. Fails with
+     * `CONFLICT` if credentials or devices that it has made would remain, unless `keep_created` and `keep_devices` keep them.
+     */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
       const until = msFromRfc3339(query.decisions_until ?? "");
       const sign = (by: Decider, { id, keeps_removals }: Readonly<Record<string, unknown>>) =>

@@ -43,7 +43,7 @@ export async function testLease({ checks, gateway, other, laptop }: DeviceLab): 
         echo ARCTIC_SIGN_IN_BEHIND_PROXY=on >>/etc/default/arctic-agent; systemctl restart arctic-agent`);
       await other.waitForOutput("arctic peers get site-a", /connected/);
       const client = `--issuer ${issuer} --client-id ${PUBLIC_CLIENT_ID} --public-client`;
-      const terms = `--peer site-a --page-url ${PAGE_URL} --group people --lasts 60s`;
+      const terms = `--peer site-a --page-url ${PAGE_URL} --group people=* --lasts 60s`;
       await other.run(`arctic sign-in setup ${client} ${terms} --timeout 120`);
       await other.run("arctic access allow --name people --from people --to all");
       await gateway.waitForOutput(`ss -Hltn sport = :${PAGE_PORT}`, /LISTEN/);

@@ -47,7 +47,7 @@ describeUnlessMissing(await missingForWorld(), "a device between two gateways th
     const person = callsTo(startChild(node, ["--conditions=arctic-source", PERSON, PAGE_URL]));
     const client = `--issuer ${await person("issuer")} --client-id ${PUBLIC_CLIENT_ID} --public-client`;
     await arctic(`devices defaults --endpoint ${SHARED.public}:51830`);
-    await arctic(`sign-in setup ${client} --peer ${FIRST} --page-url ${PAGE_URL} --group staff`);
+    await arctic(`sign-in setup ${client} --peer ${FIRST} --page-url ${PAGE_URL} --group staff=*`);
     await arctic("access allow --from staff --to site-b");
     await person("signIn");
     await must("phone", `umask 077; echo '${await person("enrol")}' >wg0.conf; wg-quick up ./wg0.conf`);

@@ -99,7 +99,7 @@ export async function takeScreenshots(): Promise<void> {
     const uplinks = await wireCompany(world);
     const arctic = await formCompany(world);
     for (const operator of ["netops", "helpdesk"]) {
-      const invitation = await arctic("paris", `credentials invite --name ${operator}`);
+      const invitation = await arctic("paris", `credentials invite --name ${operator} --role admin`);
       await arctic(operator, `login ${/arctic-login1:\S+/.exec(invitation)?.[0]}`);
     }
     const enrol = await setUpSignIn(world, arctic);
@@ -137,7 +137,7 @@ type Enrol = (account: string, label: string) => Promise<string>;
 async function setUpSignIn(world: World<string>, arctic: RunArctic): Promise<Enrol> {
   const people = startHelper(world, "paris", "./people.ts", PAGE_URL);
   const client = `--issuer ${await people("issuer")} --client-id ${PUBLIC_CLIENT_ID} --public-client`;
-  await arctic("paris", `sign-in setup ${client} --peer paris --page-url ${PAGE_URL} --group staff`);
+  await arctic("paris", `sign-in setup ${client} --peer paris --page-url ${PAGE_URL} --group staff=*`);
   return (account, label) => people("enrol", account, label);
 }
 

@@ -30,7 +30,7 @@ describeUnlessMissing(missing, "leases with real providers", () => {
 
   test("Glewlwyd: a deleted account is refused, and a disabled one ends with the maximum age", async () => {
     const provider = await startGlewlwyd(company.at("provider"), pageOf(0));
-    await enrolAll(provider, "--group staff");
+    await enrolAll(provider, "--group staff=*");
     await provider.disable("anna");
     await provider.delete("ben");
     await expect.poll(company.leased).toEqual(["anna", "carla"]);

@@ -102,10 +102,10 @@ describe("a clock that has fallen back behind a client's decisions", () => {
     const founder = clientOf(agent, made);
     const { now } = Date;
     const ahead = vi.spyOn(Date, "now").mockImplementation(() => now() + 3 * HOUR_MS);
-    const middle = await founder.createCredential();
+    const middle = await founder.createCredential({ scopes: ["admin"] });
     const admin = clientOf(agent, middle);
-    const last = await admin.createCredential().finally(() => ahead.mockRestore());
-    await founder.deleteCredential(middle.client_id);
+    const last = await admin.createCredential({ scopes: ["admin"] }).finally(() => ahead.mockRestore());
+    await founder.deleteCredential(middle.client_id, { keep_created: "true" });
     const renewed = clientOf(agent, await founder.rotateClusterCredentials({ now: true }));
     const left = (await renewed.allCredentials()).map(({ client_id }) => client_id);
     expect(left.sort()).toEqual([made.client_id, last.client_id].sort());

@@ -13,7 +13,7 @@ describe("a copy of a running agent's state directory", () => {
   beforeAll(async () => {
     made = await bootstrapped(original.agent, original.authority.issue(), "original");
     const client = clientOf(original.agent, made);
-    const { client_id } = await client.createCredential();
+    const { client_id } = await client.createCredential({ scopes: ["admin"] });
     await client.deleteCredential(client_id);
     revoked = client_id;
     client.close();

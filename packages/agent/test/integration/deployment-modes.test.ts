@@ -48,7 +48,7 @@ describe("a cluster with a primary and a fallback", () => {
 
   it("revokes clients and secrets locally, so that a stolen primary cannot fake it", async () => {
     await asked.client.rotateClusterCredentials();
-    const made = await asked.client.createCredential();
+    const made = await asked.client.createCredential({ scopes: ["admin"] });
     await until("the new client is known", async () =>
       (await asked.client.allCredentials()).some(({ client_id }) => client_id === made.client_id),
     );
@@ -74,7 +74,10 @@ describe("a cluster with a primary and a fallback", () => {
       trust: { type: "fingerprints", sha256: [asked.agent.agent.status().tlsFingerprint ?? ""] },
       auth: { type: "recovery", token },
     });
-    await expect(recovering.createCredential()).rejects.toMatchObject({ status: 422, code: "SIGNATURE_NEEDED" });
+    await expect(recovering.createCredential({ scopes: ["admin"] })).rejects.toMatchObject({
+      status: 422,
+      code: "SIGNATURE_NEEDED",
+    });
     recovering.close();
     const service = await asked.client.createService({ target_peer_id: server.made.peer_id });
     expect(service.source_peer_id).toBe(asked.made.peer_id);
@@ -88,7 +91,7 @@ describe("a cluster with a primary and a fallback", () => {
       expect(await makerFor({ client })).toBe(fallback.made.peer_id);
     await fallback.agent.agent.stop();
     const before = await asked.client.allCredentials();
-    await expect(asked.client.createCredential()).rejects.toMatchObject({
+    await expect(asked.client.createCredential({ scopes: ["admin"] })).rejects.toMatchObject({
       status: 422,
       code: "PEER_UNREACHABLE",
       message: expect.stringMatching(/neither .* nothing was changed.*"role": "server"/s),
@@ -134,7 +137,7 @@ describe("a peer that is internal", () => {
     });
     await expect(withToken.allPeers()).rejects.toMatchObject(refusal);
     await expect(withToken.getStatus()).rejects.toMatchObject(refusal);
-    await expect(withToken.createCredential()).rejects.toMatchObject(refusal);
+    await expect(withToken.createCredential({ scopes: ["admin"] })).rejects.toMatchObject(refusal);
     await expect(withToken.deletePeer(open.made.peer_id)).rejects.toMatchObject(refusal);
     await expect(withToken.events().next()).rejects.toMatchObject(refusal);
     withToken.close();

@@ -163,8 +163,8 @@ describeSystem("an agent whose disk is full", ["namespaces"], () => {
   });
 
   it("obeys revocations and deletions although its reserve is used up, and stores them once there is space", async () => {
-    const heard = await client.createCredential();
-    const told = await client.createCredential();
+    const heard = await client.createCredential({ scopes: ["admin"] });
+    const told = await client.createCredential({ scopes: ["admin"] });
     const clientsAt = async (at: Client) => (await at.allCredentials()).map(({ client_id }) => client_id);
     await until("both know the clients", async () => (await clientsAt(otherClient)).length === 3);
     await client.putNetwork("hq", { cidr: "10.1.0.0/24", peer_ids: [made.peer_id] });

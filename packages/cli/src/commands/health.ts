@@ -1,4 +1,4 @@
-import { fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/client";
+import { ApiError, type ClientAuth, fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/client";
 import { isAgent } from "@arctic/controlplane";
 import { messageOf } from "@arctic/core/internal/base";
 import * as Flags from "@oclif/core/flags";
@@ -8,10 +8,10 @@ import { configFailure, EXIT, type ExitCode, Failure } from "../host/failure.ts"
 import type { GlobalFlags } from "../oclif/base-command.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { failureFromClient } from "../session/client-failure.ts";
-import { openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
+import { credentialsOf, openClient, pinned, requireListening, trustOfCluster } from "../session/clients.ts";
 import { localAccess } from "../session/local-agent.ts";
 import { isPeerDown } from "../session/pick.ts";
-import { acceptTimeoutMsOf, checkedEndpoint, givenTrust, timeoutMsOf } from "../session/session.ts";
+import { acceptTimeoutMsOf, checkedEndpoint, givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
 import { savePeers } from "../session/update-config.ts";
 import { table } from "../view/table.ts";
 
@@ -23,6 +23,8 @@ interface Target {
   readonly peerId?: string | undefined;
   /** `undefined` accepts any certificate, because no secret is sent. */
   readonly trust: Trust | undefined;
+  /** Another host tells the reasons of its checks only to an operator. */
+  readonly auth?: ClientAuth | undefined;
 }
 
 interface Answer {
@@ -41,7 +43,9 @@ export default class Health extends ClusterCommand {
     "1 one is not ready, 4 none answered, 6 some did not answer.";
   static override examples = ["arctic health --url https://10.0.0.1:8080", "arctic health --readyz --all-contexts"];
   static override flags = {
-    readyz: Flags.boolean({ summary: "Show the readiness checks." }),
+    readyz: Flags.boolean({
+      summary: "Show the readiness checks. Their reasons need a credential, except on the agent's host.",
+    }),
     "all-contexts": Flags.boolean({ summary: "Check the agents of all configured clusters.", exclusive: ["url"] }),
   };
 
@@ -128,9 +132,13 @@ function localTarget(flags: GlobalFlags): Target {
 }
 
 function agentsToAsk(config: Config, flags: GlobalFlags, isEveryContext: boolean): Target[] {
-  if (flags.url !== undefined)
-    return [{ context: "--url", endpoint: checkedEndpoint(flags.url).text, trust: givenTrust(flags) }];
   const current = currentCluster(config);
+  if (flags.url !== undefined) {
+    const trust = givenTrust(flags);
+    // A given token is a secret, so it needs a verified agent. A credential only signs this request.
+    const auth = (trust && givenAuth(flags)) ?? (current && credentialsOf(current));
+    return [{ context: "--url", endpoint: checkedEndpoint(flags.url).text, trust, auth }];
+  }
   const clusters = isEveryContext ? Object.values(config.clusters) : current === undefined ? [] : [current];
   if (clusters.length === 0) {
     throw configFailure(
@@ -149,6 +157,7 @@ function targetsOf(cluster: KnownCluster, flags: GlobalFlags): Target[] {
       context: cluster.name ?? cluster.cluster_id,
       endpoint: checkedEndpoint(endpoint).text,
       peerId: peer_id,
+      auth: credentialsOf(cluster),
       trust: givenTrust(flags) ?? (peers.length > 1 ? pinned(tls_fingerprint) : trustOfCluster(cluster)),
     }));
   });
@@ -170,7 +179,11 @@ async function ask(agent: Target, isReadiness: boolean, timeoutMs: number, accep
     const trust = agent.trust ?? (await trustOnFirstUse(endpoint, timeoutMs));
     const client = openClient({ endpoints: [endpoint], timeoutMs, trust });
     if (!isReadiness) return { context, endpoint, status: (await client.getLive()).status };
-    const { status, checks } = await client.getReady();
+    const operator = agent.auth && openClient({ endpoints: [endpoint], timeoutMs, trust, auth: agent.auth });
+    const { status, checks } = await (operator ?? client).getReady().catch((error: unknown) => {
+      if (error instanceof ApiError && error.status === 401) return client.getReady();
+      throw error;
+    });
     return { context, endpoint, status, checks };
   } catch (error) {
     const failure = failureFromClient(error);

@@ -7,7 +7,7 @@ const scopesFlag = Flags.string({
   multiple: true,
   multipleNonGreedy: true,
   delimiter: ",",
-  summary: `Scopes of the credential, separated by commas: ${SCOPES.join(", ")}. Default: all scopes of the caller.`,
+  summary: `Scopes of the credential, separated by commas: ${SCOPES.join(", ")}.`,
 });
 
 export const scopeFlags = {
@@ -25,9 +25,14 @@ interface ScopeFlags {
   readonly scopes?: string[] | undefined;
 }
 
-export function scopesFrom({ role, scopes }: ScopeFlags): Scope[] | undefined {
+export function scopesFrom({ role, scopes }: ScopeFlags): Scope[] {
   if (role !== undefined) return [...ROLES[role]];
-  return scopes?.map((text) => {
+  if (scopes === undefined)
+    throw usageFailure(
+      "a new credential needs a role.",
+      "Add --role viewer, --role operator, --role admin for all rights, or --scopes.",
+    );
+  return scopes.map((text) => {
     const scope = parseScope(text.trim().toLowerCase());
     if (scope !== undefined) return scope;
     throw usageFailure(`--scopes has an unknown scope: "${text}".`, `Scopes: ${SCOPES.join(", ")}`);

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Change } from "@arctic/client";
 import type { Settings } from "@arctic/client/portable";
 import {
@@ -46,6 +47,41 @@ export function legaciesIn(changes: readonly Change[]): Legacy[] {
       services: ended.map(({ before = {}, was_blocked = false }) => ({ settings: before, isBlocked: was_blocked })),
     };
   });
+}
+
+/**
+ * Leaves out the services and settings that have changed at the heir since the revocation. An earlier run has carried them over,
+ * or an operator has decided about them, so a repetition must not undo that.
+ * @param histories each newest first. A history without the revocation began after it.
+ */
+export function unsettled(
+  legacy: Legacy,
+  heir: string,
+  peers: Configuration["peers"],
+  histories: readonly (readonly Change[])[],
+): Legacy {
+  const later = histories.flatMap((changes) => {
+    const revocation = changes.findIndex(({ type, revoked }) => type === "peer" && revoked === legacy.id);
+    return revocation < 0 ? changes : changes.slice(0, revocation);
+  });
+  const isAtHeir = (source: unknown): boolean => source !== legacy.id && successorOf(String(source), peers) === heir;
+  const settledNames = new Set(
+    later
+      .flatMap(({ type, before = {}, after = {} }) => (type === "service" ? [before, after] : []))
+      .flatMap(({ name, source_peer_id }) => (isAtHeir(source_peer_id) ? [name] : [])),
+  );
+  const edits = later.filter(({ subject_id, action }) => subject_id === heir && action === "changed");
+  const isSettled = (field: string): boolean =>
+    edits.some(({ before, after }) => !isDeepStrictEqual(before?.[field], after?.[field]));
+  // The name is carried over in any case, until the heir has had it: rules and the other hosts' services follow that name.
+  const hadName = edits.some(({ before }) => before?.name === legacy.settings.name);
+  return {
+    id: legacy.id,
+    settings: Object.fromEntries(
+      Object.entries(legacy.settings).filter(([field]) => !(field === "name" ? hadName : isSettled(field))),
+    ),
+    services: legacy.services.filter(({ settings }) => !settledNames.has(settings.name)),
+  };
 }
 
 /** Plans the steps that put a member in the place of a revoked peer. Omits steps that are already done. */

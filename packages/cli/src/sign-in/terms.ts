@@ -18,6 +18,7 @@ import { integerFlag } from "../oclif/read-flags.ts";
 import { pickPeer } from "../session/pick.ts";
 
 const DEFAULT_CLAIM = "groups";
+const EVERYBODY = "*";
 
 /** `--peer` overrides the global flag. */
 export const termsFlags = {
@@ -32,14 +33,15 @@ export const termsFlags = {
   group: Flags.string({
     multiple: true,
     multipleNonGreedy: true,
-    helpValue: "GROUP[=VALUE]",
-    summary: "A group for everybody who signs in, or for those whose groups claim has the value. Replaces all groups.",
+    helpValue: "GROUP=VALUE",
+    summary:
+      "A group for the people whose groups claim has the value, or with * for every account. Replaces all groups.",
   }),
   "add-group": Flags.string({
     multiple: true,
     multipleNonGreedy: true,
     exclusive: ["group"],
-    helpValue: "GROUP[=VALUE]",
+    helpValue: "GROUP=VALUE",
     summary: "Like --group, but keeps the other groups and their claims.",
   }),
   "remove-group": Flags.string({
@@ -150,11 +152,15 @@ function groupsFrom(flags: TermsFlags, before: Delegation["groups"]): Delegation
   const given = (flags.group ?? flags["add-group"])?.flatMap((text): Delegation["groups"] => {
     // A value may contain commas and equals signs, as an LDAP name does.
     const at = text.indexOf("=");
-    const names = (at < 0 ? text : text.slice(0, at)).split(",");
-    const value = at < 0 ? undefined : text.slice(at + 1);
-    return names.map((group) =>
-      parsed(`--group ${text}:`, shape.groups.element, { group, ...(at >= 0 && { claim, value }) }),
-    );
+    if (at < 0)
+      throw usageFailure(
+        `the group ${text} does not say who is in it.`,
+        `Write ${text}=VALUE for a value of the groups claim, or '${text}=*' for every account at the provider.`,
+      );
+    const value = text.slice(at + 1);
+    const members = value === EVERYBODY ? {} : { claim, value };
+    const names = text.slice(0, at).split(",");
+    return names.map((group) => parsed(`--group ${text}:`, shape.groups.element, { group, ...members }));
   });
   const kept = (flags["remove-group"] ?? []).reduce(withoutGroup, before);
   if (given !== undefined && flags.group === undefined)
@@ -171,7 +177,7 @@ function groupsFrom(flags: TermsFlags, before: Delegation["groups"]): Delegation
 }
 
 function withoutGroup(all: Delegation["groups"], text: string): Delegation["groups"] {
-  const kept = all.filter(({ group, value }) => text !== group && text !== `${group}=${value}`);
+  const kept = all.filter(({ group, value = EVERYBODY }) => text !== group && text !== `${group}=${value}`);
   if (kept.length < all.length) return kept;
   throw usageFailure(`--remove-group ${text} is not in the delegation.`, "See arctic sign-in show.");
 }

@@ -1,7 +1,7 @@
 /** Makes this new host a member of a cluster whose other members it cannot dial. They dial it, at a lost member's address. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
-import type { Client } from "@arctic/client";
+import type { Client, Credential as ListedCredential } from "@arctic/client";
 import { createSecret } from "@arctic/client";
 import type { HandOver, SuccessionClaim } from "@arctic/client/schema";
 import { isAgent, reasonForReplacing } from "@arctic/controlplane";
@@ -24,6 +24,7 @@ import { readConfiguration } from "../history/configuration.ts";
 import { configFailure, EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { signLicense } from "../license/license-file.ts";
 import { operatorKeyText, operatorOf } from "../license/operator-key.ts";
+import { namesOf } from "../license/remaining-access.ts";
 import type { RootKey } from "../license/root-key.ts";
 import type { LocalAgent } from "../session/local-agent.ts";
 import { say } from "../view/output.ts";
@@ -162,6 +163,31 @@ export async function saveSuccessor({ local, configPath, rootKey }: Succession):
   };
   writeConfig(configPath, withCluster(isPrepared ? rest : config, cluster, "make_current"));
   if (isPrepared) say(`A new admin's credential is saved in ${configPath}. It outranks all others.`);
+}
+
+/**
+ * Returns the valid credentials from the shared credential up to the caller, without the caller. `arctic init` and a replacement
+ * by license key save these credentials on the host, so the lost host may hold each of them.
+ */
+export async function outrankedCredentials(client: Client): Promise<ListedCredential[]> {
+  const all = await client.allCredentials({ include_revoked: "true" });
+  const chain: ListedCredential[] = [];
+  for (let next = all.find(({ is_shared }) => is_shared); next !== undefined; ) {
+    const { is_current, created_by } = next;
+    if (is_current) return chain.filter(({ revoked_at }) => revoked_at === undefined);
+    chain.unshift(next);
+    next = all.find(({ client_id }) => client_id === created_by);
+  }
+  return [];
+}
+
+/** Their decisions stay, because all other operators and all devices descend from them. */
+export async function revokeOutranked(client: Client, credentials: readonly ListedCredential[]): Promise<void> {
+  if (credentials.length === 0) return;
+  for (const { client_id } of credentials)
+    await client.deleteCredential(client_id, { keep_created: "true", keep_devices: "true" });
+  say(oneLine(`Revoked the credentials that the old host may hold: ${namesOf(credentials)}.`));
+  say("If a thief has used one, undo that: arctic credentials delete ID --decisions-until TIME");
 }
 
 /** Waits until this host has the records of a member. Returns a client of that member, which has the older history. */

@@ -66,20 +66,28 @@ test("a client can use its scopes until it is revoked", async () => {
 });
 
 test("--decisions-until undoes later decisions of a revoked client", async () => {
-  const made = await json("credentials", "create");
+  const made = await json("credentials", "create", "--role", "admin");
   const own = config().replace(/client_id: \S+/, `client_id: ${made.client_id}`);
   writeFileSync(at("second.yaml"), own.replace(secretIn(own), made.client_secret), { mode: 0o600 });
-  const before = await json("credentials", "create", "--config", at("second.yaml"));
+  const before = await json("credentials", "create", "--role", "admin", "--config", at("second.yaml"));
   const goodUntil = new Date().toISOString();
-  const after = await json("credentials", "create", "--config", at("second.yaml"));
+  const after = await json("credentials", "create", "--role", "admin", "--config", at("second.yaml"));
   expect((await arctic("credentials", "delete", made.client_id, "--decisions-until", "noon")).code).toBe(2);
-  await ok("credentials", "delete", made.client_id, "--decisions-until", goodUntil, "--yes");
+  const refused = await arctic("credentials", "delete", made.client_id, "--decisions-until", goodUntil, "--yes");
+  expect([refused.code, refused.stderr]).toEqual([2, expect.stringContaining(before.client_id)]);
+  expect(refused.stderr).not.toContain(after.client_id);
+  await ok("credentials", "delete", made.client_id, "--decisions-until", goodUntil, "--keep-created", "--yes");
   const ids = (await json("credentials", "list")).credentials.map((one: { client_id: string }) => one.client_id);
   expect(ids).toContain(before.client_id);
   expect(ids).not.toContain(after.client_id);
 });
 
-test("an unknown scope is a usage error", async () => {
+test("a missing role and an unknown scope are usage errors", async () => {
+  for (const verb of ["create", "invite"])
+    expect(await arctic("credentials", verb, "--name", "monitoring")).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("--role admin"),
+    });
   const { code, stderr } = await arctic("credentials", "create", "--scopes", "peers.reed");
   expect([code, stderr]).toEqual([2, expect.stringContaining("peers.read")]);
 });
@@ -105,8 +113,10 @@ test("--now ends the previous secret at once", async () => {
   await ok("peers", "list");
 });
 
-test("without --update-config the new secret is shown, and works", async () => {
-  const shown = await json("credentials", "rotate", "--yes");
+test("without --update-config the new secret is shown and saved, unless that is turned off", async () => {
+  expect((await json("credentials", "rotate", "--yes")).client_secret).toBe(secretIn(config()));
+  const shown = await json("credentials", "rotate", "--no-update-config", "--yes");
+  expect(config()).not.toContain(shown.client_secret);
   writeFileSync(at("config.yaml"), config().replace(secretIn(config()), shown.client_secret), { mode: 0o600 });
   await ok("peers", "list");
 });

@@ -46,13 +46,15 @@ afterAll(async () => {
 });
 
 test("a second operator logs in with a ticket that works once", async () => {
-  const { ticket } = await alice.json(...words("credentials invite --name bob"));
+  const { ticket } = await alice.json(...words("credentials invite --name bob --role admin"));
   expect(JSON.stringify((await alice.json("credentials", "list")).credentials)).not.toContain("bob");
   expect((await bob.arctic("join", ticket)).stderr).toContain("arctic login");
   expect(await bob.ok("login", ticket)).toContain("Logged in to a's cluster as bob.");
   expect(readFileSync(at("bob.yaml"), "utf8")).toContain(advertisedBy(1) ?? addressOf("b"));
   expect((await person("eve").arctic("login", ticket)).stderr).toContain("it was used");
-  expect((await alice.arctic(...words("credentials invite --name bob"))).stderr).toContain("is also named");
+  expect((await alice.arctic(...words("credentials invite --name bob --role admin"))).stderr).toContain(
+    "is also named",
+  );
 });
 
 test("the history names the author of a mistake, and a rollback undoes it as a new change", async () => {
@@ -78,7 +80,7 @@ test("a rollback restores networks, rules and services, but not a revoked operat
   expect(first).toMatchObject({ by_name: "bob", action: "deleted", type: "rule" });
   await bob.ok(...words("networks delete b-lan --yes"));
   await bob.ok(...words("services delete in --yes"));
-  const { ticket } = await bob.json(...words("credentials invite --name back-door"));
+  const { ticket } = await bob.json(...words("credentials invite --name back-door --role admin"));
   await alice.ok(...words("credentials delete bob --yes"));
   expect(await alice.json("rollback", first.id, "--yes")).toMatchObject({
     done: ["network b-lan", "rule web", "service in"].map((what) => expect.stringContaining(`create ${what}`)),

@@ -38,7 +38,7 @@ afterAll(async () => {
 test("a thief with the founder's secret locks the owner out and makes a client", async () => {
   copyFileSync(at("config.yaml"), at("thief.yaml"));
   await thief.ok("credentials", "rotate", "--now", "--update-config", "--yes");
-  const made = await thief.json("credentials", "create");
+  const made = await thief.json("credentials", "create", "--role", "admin");
   accomplice = made.client_id;
   const config = readFileSync(at("thief.yaml"), "utf8");
   const other = config.replace(/client_id: \S+/, `client_id: ${accomplice}`);
@@ -117,7 +117,7 @@ test("a second recovery ends the first operator, and keeps what that operator de
   const key = (await owner.json("license", "operator-key")).operator_key;
   const recovery = ["--operator-key", key, "--end", first.client_id, "--end", founder];
   await owner.ok(...renew("--license", at("license-3.json"), ...recovery, "--out", at("license-5.json")));
-  const { license } = await owner.json("license", "update", at("license-5.json"));
+  const { license } = await owner.json("license", "update", at("license-5.json"), "--keep-created");
   expect(license.former_operators).toEqual([first]);
   expect(license.ends).toContainEqual(expect.objectContaining({ id: founder, decisions_until: goodUntil }));
   expect((await thief.arctic("peers", "list")).code).toBe(5);

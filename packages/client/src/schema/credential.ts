@@ -14,14 +14,18 @@ import {
   yesOrNo,
 } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
+import { keepQuery } from "./license.ts";
 import { ticketSchema } from "./ticket.ts";
 
 /** A scope's short or full name. */
 const scopeText = z.enum([...SCOPES, ...SCOPES.map(scopeName)]);
 
+const NEEDS_SCOPES = 'name the rights of the credential, such as ["peers.read"], or ["admin"] for all rights';
+
 /** Names each scope at most once, counting short and full names as the same. */
 const scopeList = z
-  .array(scopeText)
+  .array(scopeText, NEEDS_SCOPES)
+  .min(1, NEEDS_SCOPES)
   .max(SCOPES.length)
   .check((context) => {
     const seen = new Set<Scope | undefined>();
@@ -33,8 +37,7 @@ const scopeList = z
     }
   });
 
-/** If `scopes` is absent or empty, it defaults to the caller's own scopes. */
-const createCredentialSchema = z.strictObject({ name: name.optional(), scopes: scopeList.optional() });
+const createCredentialSchema = z.strictObject({ name: name.optional(), scopes: scopeList });
 export type CreateCredential = z.infer<typeof createCredentialSchema>;
 
 const credentialSchema = z.object({
@@ -72,6 +75,7 @@ const deleteCredentialQuery = z.strictObject({
   /** Makes the same checks, and revokes nothing. */
   dry_run: queryFlag.optional(),
   restore_access: queryFlag.optional(),
+  ...keepQuery,
 });
 
 const createdCredentialSchema = z.object({

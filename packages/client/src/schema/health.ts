@@ -37,10 +37,11 @@ export const healthOperations = {
     ...base,
     method: "GET",
     path: "/readyz",
-    access: "public",
+    access: "own_rule",
     before: "always",
     license: "exempt",
-    summary: "Whether the peer can do its work, check by check; 503 if not",
+    summary:
+      "Whether the peer can do its work, check by check; 503 if not. The reasons need a token, except on loopback",
     reply: readySchema,
   },
   getDiscovery: {

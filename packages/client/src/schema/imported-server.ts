@@ -18,7 +18,12 @@ export const importedServerOperations = {
     method: "POST",
     path: "/v1/imported-server/check",
     summary: "Whether the called gateway can take over a WireGuard server with this key and port",
-    body: z.strictObject({ public_key: key, port }),
+    body: z.strictObject({
+      public_key: key,
+      port,
+      /** The public keys of the server's clients. Some may be devices already, for example of a host that this gateway replaces. */
+      client_keys: z.array(key).max(MAX_IMPORTED).optional(),
+    }),
     reply: z.object({
       is_port_taken: z.boolean(),
       /**

@@ -30,7 +30,13 @@ const document = z.record(z.string(), z.unknown()).refine((fields) => Object.key
 export const putLicenseSchema = z.union([z.strictObject({ license: document }), document]);
 
 /**
+ * If a revoked credential leaves credentials that it has created, or devices that it has added or re-keyed, the agent answers
+ * `CONFLICT` and lists them in `details.remaining_access`, unless these flags keep them.
+ */
+export const keepQuery = { keep_created: queryFlag.optional(), keep_devices: queryFlag.optional() };
+
+/**
  * If the license would bring removed access back, the agent answers `CONFLICT` and lists that access in
  * `details.restored_access`, unless `restore_access` is true.
  */
-export const putLicenseQuery = z.strictObject({ restore_access: queryFlag.optional() });
+export const putLicenseQuery = z.strictObject({ restore_access: queryFlag.optional(), ...keepQuery });

@@ -13,8 +13,9 @@ import { outdatedReasons, revisionOf } from "./outdated.ts";
 import { reachesOf } from "./reaches.ts";
 import { fileWarnings } from "./warnings.ts";
 
-/** Computes files for one request. Both methods return `undefined` if the device's gateway serves no devices. */
+/** Computes files for one request. A device has no file and no status if its gateway serves no devices. */
 export interface DeviceFiles {
+  isServedAt(gateway: PeerId): boolean;
   tunnelOf(device: Device): DeviceTunnel | undefined;
   /** An expired device has no status either, because no rule applies to it. */
   statusOf(device: Device): FileStatus | undefined;
@@ -35,6 +36,7 @@ export function deviceFilesOf(peer: RecordView, range: string | undefined, now: 
   );
 
   return {
+    isServedAt: (gateway) => source.gatewayOf(gateway) !== undefined,
     tunnelOf: (device) => {
       const file = freshFileOf(device);
       const services = liveTerms(peer);

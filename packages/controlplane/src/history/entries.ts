@@ -23,7 +23,7 @@ import { operatorOf } from "../records/shared-ticket.ts";
 import type { RecordView } from "../records/view.ts";
 import { batchFrom } from "./batch.ts";
 import { causeOf } from "./causes.ts";
-import { asSignInChange } from "./people.ts";
+import { asSignInChange, hasPeople } from "./people.ts";
 import { type Described, sentenceOf } from "./sentences.ts";
 import type { HistorySubject } from "./subjects.ts";
 
@@ -73,6 +73,8 @@ export function changeOf(key: string, subject: HistorySubject | undefined, scene
   const nameOf = (text: string) => (isId("peer", text) ? peerName(text, scene) : (scene.clientNames.get(text) ?? text));
   const isSame = before && after && differencesOf(before, after, nameOf).length === 0;
   if (type === "suspension" && !isOwnEntry(id, before, after, scene)) return undefined;
+  // A suspension that follows a person's device to another key is no new decision.
+  if (type === "suspension" && record === undefined && scene.arrived?.some(hasPeople)) return undefined;
   const isAutomatic =
     head.by === undefined &&
     differencesOf({ ...before, addresses: [] }, { ...after, addresses: [] }, String).length === 0;

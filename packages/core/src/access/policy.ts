@@ -147,6 +147,8 @@ export class Policy {
   readonly pingsGateways: boolean;
   readonly #hosts: readonly GatewayHost[];
   readonly #cluster: ClusterId;
+  /** The names of suspended enrolled devices, even deleted ones. A later device with such a name is suspended too. */
+  readonly suspendedNames: ReadonlySet<string>;
   readonly #loggedKeys: LoggedKeys;
   readonly #names: Versions;
   readonly #versions: Versions;
@@ -214,6 +216,7 @@ export class Policy {
     const published = registry.live(ENROLMENTS).filter((record) => !this.isInterrupted(record));
     const enrolments = delegation && enrolmentsFrom(published, delegation, this.#restrictions(), now);
     const nameOf = (key: string) => (this.revokedKeys.has(key) ? undefined : this.#loggedKeys.nameByKey.get(key));
+    this.suspendedNames = new Set([...this.suspensions.keys()].flatMap((key) => nameOf(key) ?? []));
     this.suspensions = withLaterKeys(this.suspensions, nameOf, enrolments?.devices ?? []);
     const enrolled =
       delegation &&

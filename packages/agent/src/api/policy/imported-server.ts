@@ -20,7 +20,7 @@ export const importedServerHandlers: Pick<
   checkImportedServer: async (call) => {
     const is_port_taken = await isPortTaken(call, call.body.port);
     const peer = call.peer();
-    checkFilesSurvive(peer, call.body, await connectedKeys(call));
+    checkFilesSurvive(peer, call.body, await connectedKeys(call), new Set(call.body.client_keys));
     return reply({ is_port_taken, addresses: wiredAddresses() });
   },
   putImportedServer: async (call) => {
@@ -29,7 +29,12 @@ export const importedServerHandlers: Pick<
     const public_key = wireguardPublicKey(Buffer.from(private_key, "base64url"));
     if (await isPortTaken(call, port))
       throw new Refusal("CONFLICT", `another program has UDP port ${port}: first stop the old WireGuard interface`);
-    checkFilesSurvive(peer, { public_key, port }, await connectedKeys(call));
+    checkFilesSurvive(
+      peer,
+      { public_key, port },
+      await connectedKeys(call),
+      new Set(Object.keys(call.body.preshared_keys)),
+    );
     const before = settingsFor(public_key, peer.metadata);
     const entries = Object.entries({ ...before?.preshared_keys, ...call.body.preshared_keys });
     const preshared_keys = Object.fromEntries(entries.filter((entry): entry is [string, string] => entry[1] !== null));
@@ -72,11 +77,13 @@ async function connectedKeys(call: Pick<Call<"putImportedServer">, "context">): 
 /**
  * Throws Refusal if a device or a failover depends on another key or port than the wanted one. A port that no device has
  * used yet may be corrected.
+ * @param clients the keys of the wanted server's clients
  */
 function checkFilesSurvive(
   peer: LocalPeer,
   wanted: DeviceService | undefined,
   connected: ReadonlySet<string> = new Set(),
+  clients: ReadonlySet<string> = new Set(),
 ): void {
   const self = peer.identity.peerId;
   const gateway = peer.nameOf(self);
@@ -85,7 +92,14 @@ function checkFilesSurvive(
   const hasKey = wanted !== undefined && present?.public_key === wanted.public_key;
   if (hasKey && present.port === wanted.port) return;
   const devices = peer.policy.allDevices.filter(({ peer_id }) => peer_id === self);
-  const names = devices.filter(({ public_key }) => !hasKey || connected.has(public_key)).map(({ name }) => name);
+  // A device that has moved here from a lost gateway still has a file with that gateway's key.
+  const hasPresentKey = (device: (typeof devices)[number]): boolean => {
+    const file = wanted && peer.policy.issuedFileOf(device);
+    return file === undefined ? !clients.has(device.public_key) : file.gateway_key === present?.public_key;
+  };
+  const names = devices
+    .filter((device) => connected.has(device.public_key) || (!hasKey && hasPresentKey(device)))
+    .map(({ name }) => name);
   if (names.length > 0 && hasKey)
     throw new Refusal(
       "CONFLICT",

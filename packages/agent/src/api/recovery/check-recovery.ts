@@ -1,17 +1,10 @@
 /** Refuses a revocation or a license that would bring removed access back without the operator's agreement. */
 
 import { Refusal } from "@arctic/controlplane/agent";
-import type { Crypto, License } from "@arctic/core";
+import { isId, type License } from "@arctic/core";
 import { lostByRenewal, operatorsOf, type TrustChange } from "@arctic/core/internal";
-import type { Clock } from "../../base/host/clock.ts";
-import type { LocalPeer } from "../../peer/local-peer.ts";
-import { restoredAccess } from "./restored-access.ts";
-
-interface RecoveryRequest {
-  readonly context: { readonly crypto: Crypto; readonly clock: Clock };
-  readonly peer: () => LocalPeer;
-  readonly query: { readonly restore_access?: string | undefined };
-}
+import { checkRemainingAccess } from "./remaining-access.ts";
+import { type RecoveryRequest, restoredAccess } from "./restored-access.ts";
 
 const NAMED_IN_MESSAGE = 10;
 
@@ -30,7 +23,7 @@ export function checkRecovery({ context, peer, query }: RecoveryRequest, change:
   );
 }
 
-/** Throws Refusal if a successor of the license drops a revocation or an operator, or restores access. */
+/** Throws Refusal if a successor of the license drops a revocation or an operator, leaves access behind, or restores access. */
 export function checkRenewal(request: RecoveryRequest, license: License): void {
   const peer = request.peer();
   const held = peer.node.cluster.license;
@@ -41,6 +34,9 @@ export function checkRenewal(request: RecoveryRequest, license: License): void {
       `the new license lacks ${lost.join(", ")}, which the current license revokes or lists as an operator: renew the current license instead`,
       { lost },
     );
+  const { clients } = peer.node.cluster;
+  const ended = (license.ends ?? []).flatMap(({ id }) => (isId("cli", id) && !clients.get(id)?.ended ? id : []));
+  checkRemainingAccess(request, ended, { license });
   if (trustTermsOf(held) !== trustTermsOf(license)) checkRecovery(request, { license });
 }
 

@@ -4,7 +4,15 @@ import { clientNames, isSharedTicket, openSharedTickets } from "@arctic/controlp
 import { type Crypto, type License, type Millis, msFromRfc3339 } from "@arctic/core";
 import { endOfDevice, Policy } from "@arctic/core/access";
 import { authorityAfter, escapesException, POLICY_FIELDS, type TrustChange } from "@arctic/core/internal";
+import type { Clock } from "../../base/host/clock.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+
+/** A request that revokes a credential or installs a license. */
+export interface RecoveryRequest {
+  readonly context: { readonly crypto: Crypto; readonly clock: Clock };
+  readonly peer: () => LocalPeer;
+  readonly query: { readonly [Flag in "restore_access" | "keep_created" | "keep_devices"]?: string | undefined };
+}
 
 /** Something that an operator removed or restricted, and that would be back as it was before. */
 interface RestoredAccess {

@@ -23,6 +23,7 @@ import { applyDecisions } from "../access/decision.ts";
 import { callerName } from "../access/token.ts";
 import { pageOf } from "../http/page.ts";
 import { checkRecovery } from "../recovery/check-recovery.ts";
+import { checkRemainingAccess } from "../recovery/remaining-access.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
 
 export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCredential" | "deleteCredential"> = {
@@ -35,7 +36,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
   },
   createCredential: (call) => {
     const peer = call.peer();
-    const scopes = scopesFor(call.body.scopes ?? [], call.caller?.scopes ?? []);
+    const scopes = scopesFor(call.body.scopes, call.caller?.scopes ?? []);
     const { crypto, clock } = call.context;
     const secret = createSecret(crypto);
     const key = operatorKeyFrom(crypto, secret, { now: clock.now() });
@@ -57,7 +58,10 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
     if (client_id === call.caller?.clientId)
       throw new Refusal("CANNOT_REVOKE_CURRENT", `${shownId} cannot revoke itself: use a credential that outranks it`);
     const until = msFromRfc3339(call.query.decisions_until ?? "");
-    if (ended !== undefined && until === undefined) return reply(undefined);
+    if (ended !== undefined && until === undefined) {
+      checkRemainingAccess(call, [client_id], {});
+      return reply(undefined);
+    }
     const caller = call.caller?.hasStandIn ? undefined : call.caller?.clientId;
     if (caller !== undefined && !peer.node.cluster.clients.isAbove(caller, client))
       throw notAboveProblem(peer, client, `revoke ${labelOf(client)}`);
@@ -66,6 +70,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
       until === undefined
         ? call.decide({ kind: "revocation", id: client_id, sign: (by) => revoke(by, client_id, reason) })
         : backdatedRevocation(call, client_id, reason, until);
+    checkRemainingAccess(call, [client_id], { decisions: [record] });
     if ("body" in record && record.body.decisions_until !== undefined) checkRecovery(call, { decisions: [record] });
     if (call.query.dry_run !== "true") applyDecisions(peer, record);
     return reply(undefined);
@@ -125,9 +130,8 @@ export function notAboveProblem(peer: LocalPeer, client: Client, action: string)
   );
 }
 
-/** Returns the named scopes, or by default the caller's own. Throws Refusal if the caller lacks a named scope. */
+/** Returns the named scopes. Throws Refusal if the caller lacks one of them. */
 export function scopesFor(named: readonly string[], granted: readonly Scope[]): readonly Scope[] {
-  if (named.length === 0) return granted;
   const scopes = parseScopes(named);
   const beyond = scopes.filter((scope) => !includesScope(granted, scope));
   if (beyond.length === 0) return scopes;

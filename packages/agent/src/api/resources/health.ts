@@ -8,14 +8,16 @@ import { type ApiContext, type Handlers, reply } from "./context.ts";
 
 export const healthHandlers: Pick<Handlers, "getLive" | "getReady"> = {
   getLive: ({ context }) => reply({ status: "ok" as const, timestamp: rfc3339FromMs(context.clock.now()) }),
-  getReady: ({ context }) => {
+  getReady: ({ context, caller, origin }) => {
     const peer = context.peer();
     const checks = peer === undefined ? [NOT_BOOTSTRAPPED] : checksOf(peer, context);
     const isReady = checks.every((check) => check.status !== "failing");
+    // A member's reasons may name sites and paths.
+    const mayRead = peer === undefined || caller !== undefined || (origin.type === "http" && origin.isLoopback);
     const body: Readiness = {
       status: isReady ? "ready" : "not_ready",
       timestamp: rfc3339FromMs(context.clock.now()),
-      checks,
+      checks: mayRead ? checks : checks.map(({ name, status }) => ({ name, status })),
     };
     return isReady ? reply(body) : { type: "reply", status: 503, body };
   },

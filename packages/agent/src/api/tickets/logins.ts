@@ -15,7 +15,7 @@ import { isInviterValid } from "./open-tickets.ts";
 export const loginHandlers: Pick<Handlers, "createLogin" | "redeemLogin"> = {
   createLogin: (call) => {
     const { body, context } = call;
-    const scopes = scopesFor(body.scopes ?? [], call.caller?.scopes ?? []);
+    const scopes = scopesFor(body.scopes, call.caller?.scopes ?? []);
     const credential = call.decide({ kind: "credential", id: body.client_id, details: { scopes }, sign: cannotSign });
     const expiresAt = context.clock.now() + TICKET_MS;
     context.tickets.addLogin(

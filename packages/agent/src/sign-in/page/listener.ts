@@ -71,7 +71,9 @@ export class Listener {
   async refresh(now: Millis): Promise<void> {
     this.#loadCertificate(now);
     if (this.#server.listening || this.#isClosed) return;
-    const { signInPort: port = DEFAULT_SIGN_IN_PORT, signInHost: host } = this.#settings;
+    const { signInPort: port = DEFAULT_SIGN_IN_PORT, signInHost, isSignInBehindProxy } = this.#settings;
+    // Behind a proxy, the page speaks plain HTTP and believes `X-Forwarded-For`.
+    const host = signInHost ?? (isSignInBehindProxy ? "127.0.0.1" : undefined);
     try {
       await once(this.#server.listen({ port, ...(host !== undefined && { host }) }), "listening");
       this.#portFault = undefined;

@@ -66,6 +66,8 @@ export class OwnDevices {
     if (all.length >= this.#delegation.devices_per_person)
       throw new SignInRefusal("device_limit", `the person has ${all.length} devices`);
     checkNewKey(this.#peer, public_key);
+    if (this.#peer.policy.suspendedNames.has(enrolledNameOf(this.#entry.id, label)))
+      throw new SignInRefusal("device_suspended", `the deleted device ${label} was suspended`);
     const address = newAddress(this.#peer, this.#delegation);
     const enrolled_at = Math.floor(this.#peer.clock.now() / 1000);
     return this.#issue({ label, public_key, address, enrolled_at, file: undefined });
@@ -88,24 +90,25 @@ export class OwnDevices {
     this.#directory.publish({ ...this.#entry, devices: this.#entry.devices.filter((one) => one !== device) });
   }
 
-  /** Publishes the device first, because its file depends on the rules that select it. */
+  /** Publishes the device before it computes the file, because the file depends on the rules that select the device. */
   #issue(device: OwnDevice): PageFile {
+    const { policy, identity } = this.#peer;
+    const unavailable = new SignInRefusal(
+      "gateway_unavailable",
+      "this gateway serves no devices: check its data plane with arctic doctor",
+    );
+    if (!this.#files().isServedAt(identity.peerId)) throw unavailable;
+    const name = enrolledNameOf(this.#entry.id, device.label);
+    if (policy.devices.some((one) => one.name === name))
+      throw new SignInRefusal("label_taken", `an operator's device is named ${name}`);
     this.#put(device);
     const found = this.#inForce(device);
-    const files = this.#files();
-    if (this.#isSuspended(device)) {
-      this.#directory.publish(this.#entry);
-      throw new SignInRefusal("device_suspended", `the deleted device ${device.label} was suspended`);
-    }
-    const tunnel = typeof found === "string" ? undefined : files.tunnelOf(found);
+    const tunnel = typeof found === "string" ? undefined : this.#files().tunnelOf(found);
     if (typeof found === "string" || tunnel === undefined) {
       this.#directory.publish(this.#entry);
       throw typeof found === "string"
         ? new SignInRefusal("device_unusable", `the device ${device.label} would have no effect: ${found}`)
-        : new SignInRefusal(
-            "gateway_unavailable",
-            "this gateway serves no devices: check its data plane with arctic doctor",
-          );
+        : unavailable;
     }
     const ended = this.#entry.devices.find((one) => one.label === device.label && one.public_key !== device.public_key);
     this.#directory.deviceLog.append(this.#entry.id, { added: device, ended });

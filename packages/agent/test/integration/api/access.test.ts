@@ -103,7 +103,7 @@ describe("each route of the API", () => {
       .replace("{client_id}", UNKNOWN_CLIENT);
 
   it("refuses a token with any wrong part", async () => {
-    const gone = await client.createCredential();
+    const gone = await client.createCredential({ scopes: ["admin"] });
     await client.deleteCredential(gone.client_id);
     const defects = tokenDefects(made, gone, stolenPeerKey(agent.config.stateDir, made.peer_id));
     expect(defects.length).toBeGreaterThan(15);

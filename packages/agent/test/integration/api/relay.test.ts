@@ -131,7 +131,7 @@ describe("a write that is repeated with its Idempotency-Key", () => {
       code: "CONFLICT",
       message: expect.stringContaining("Idempotency-Key"),
     });
-    const other = clientOf(agent, await client.createCredential());
+    const other = clientOf(agent, await client.createCredential({ scopes: ["admin"] }));
     const second = await other.withIdempotencyKey(key).createService({ name: "one", target_peer_id });
     expect(second.id).not.toBe(first.id);
     other.close();

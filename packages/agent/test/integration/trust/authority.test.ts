@@ -220,7 +220,7 @@ describe("an operator who may add peers", () => {
     expect(await client.addPeer({ address: laptop.address() })).toMatchObject({ id: made.peer_id });
     const forbidden = { status: 403, code: "FORBIDDEN" };
     await expect(client.getClusterCredentials()).rejects.toMatchObject(forbidden);
-    await expect(client.createCredential()).rejects.toMatchObject(forbidden);
+    await expect(client.createCredential({ scopes: ["admin"] })).rejects.toMatchObject(forbidden);
     await expect(client.rotateClusterCredentials()).rejects.toMatchObject(forbidden);
     await expect(client.deleteCredential(a.made.client_id)).rejects.toMatchObject(forbidden);
     // The bootstrap client lost its rights when the peer left its first cluster.
@@ -257,7 +257,7 @@ describe("a cluster whose first host is gone", () => {
     const first = cluster.at(0);
     const b = cluster.at(1);
     const c = cluster.at(2);
-    const other = await b.client.createCredential();
+    const other = await b.client.createCredential({ scopes: ["admin"] });
     const credentials = await b.client.getClusterCredentials();
     await cluster.settle();
     await first.agent.agent.stop();

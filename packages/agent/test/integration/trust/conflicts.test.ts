@@ -48,7 +48,7 @@ beforeAll(async () => {
   cluster.dataplane(0).devicePort = 51_830;
   await cluster.at(0).agent.restart();
   hq = cluster.at(0).client;
-  const colleague = await hq.createCredential({ name: "colleague" });
+  const colleague = await hq.createCredential({ name: "colleague", scopes: ["admin"] });
   branch = clientOf(cluster.at(1).agent, colleague);
   await until("the branch knows the colleague", async () => (await cluster.at(1).client.allCredentials()).length === 2);
   await until("hq serves devices", () => hq.putDevice("stolen", device(1)).catch(() => undefined));

@@ -62,7 +62,7 @@ describe("credentials in a cluster of three", () => {
     expect(listed.find(({ is_shared }) => is_shared)).toMatchObject({ client_id: a.made.client_id, is_current: true });
   });
 
-  it("gives a client at most its creator's scopes, and all of them by default", async () => {
+  it("gives a client at most its creator's scopes, and none by default", async () => {
     const a = cluster.at(0);
     const narrow = await a.client.createCredential({ scopes: ["credentials.write", "peers.read"] });
     const client = as(a.agent, narrow);
@@ -71,10 +71,11 @@ describe("credentials in a cluster of three", () => {
       code: "FORBIDDEN",
     });
     await expect(client.createCredential({ scopes: ["services.read"] })).rejects.toMatchObject({ status: 403 });
-    const heir = await client.createCredential();
-    expect(heir.scopes).toEqual(narrow.scopes);
-    const empty = await client.createCredential({ scopes: [] });
-    expect(empty.scopes).toEqual(narrow.scopes);
+    for (const body of [{ name: "x" }, { name: "x", scopes: [] }] as never[]) {
+      const refusal = { status: 400, message: expect.stringContaining("scopes") };
+      await expect(client.createCredential(body)).rejects.toMatchObject(refusal);
+      await expect(client.createLogin(body)).rejects.toMatchObject(refusal);
+    }
   });
 
   it("lists in pages, without the revoked ones unless asked", async () => {
@@ -127,9 +128,9 @@ describe("credentials in a cluster of three", () => {
     });
     await expect(client.deleteCredential(newOperator().clientId)).rejects.toMatchObject({ status: 404 });
     const forbidden = { status: 403, code: "FORBIDDEN" };
-    const one = await client.createCredential();
-    const other = await client.createCredential();
-    const grandchild = await as(agent, one).createCredential();
+    const one = await client.createCredential({ scopes: ["admin"] });
+    const other = await client.createCredential({ scopes: ["admin"] });
+    const grandchild = await as(agent, one).createCredential({ scopes: ["admin"] });
     await expect(as(agent, one).deleteCredential(made.client_id)).rejects.toMatchObject(forbidden);
     await expect(as(agent, one).deleteCredential(other.client_id)).rejects.toMatchObject(forbidden);
     await expect(as(agent, other).deleteCredential(grandchild.client_id)).rejects.toMatchObject(forbidden);
@@ -142,13 +143,16 @@ describe("credentials in a cluster of three", () => {
 
   it("keeps the decisions of a revoked client, except those after the given time", async () => {
     const { client, agent } = cluster.at(0);
-    const left = await client.createCredential();
-    const stolen = await client.createCredential();
+    const left = await client.createCredential({ scopes: ["admin"] });
+    const stolen = await client.createCredential({ scopes: ["admin"] });
     const heirOfLeft = await as(agent, left).createCredential({ scopes: ["peers.read"] });
     const heirOfStolen = await as(agent, stolen).createCredential({ scopes: ["peers.read"] });
-    await client.deleteCredential(left.client_id);
+    await expect(client.deleteCredential(left.client_id)).rejects.toMatchObject({
+      details: { remaining_access: { credentials: [{ client_id: heirOfLeft.client_id }] } },
+    });
+    await client.deleteCredential(left.client_id, { keep_created: "true" });
     // At the first revocation, the operator does not yet know how long ago the secret was stolen.
-    await client.deleteCredential(stolen.client_id);
+    await client.deleteCredential(stolen.client_id, { keep_created: "true" });
     await client.deleteCredential(stolen.client_id, { decisions_until: "1970-01-01T00:00:00Z" });
     expect(await as(agent, heirOfLeft).allPeers()).toHaveLength(3);
     await expect(as(agent, heirOfStolen).allPeers()).rejects.toMatchObject({ status: 401 });
@@ -199,14 +203,14 @@ describe("credentials in a cluster of three", () => {
     expect(await reader.allCredentials()).not.toHaveLength(0);
     await expect(reader.rotateClusterCredentials()).rejects.toMatchObject({ status: 403 });
     await expect(reader.getClusterCredentials()).rejects.toMatchObject({ status: 403 });
-    await expect(reader.createCredential()).rejects.toMatchObject({ status: 403 });
+    await expect(reader.createCredential({ scopes: ["admin"] })).rejects.toMatchObject({ status: 403 });
   });
 
   it.each([
     [{ scopes: ["peers.fly"] }, 400, /body\.scopes\.0/],
     [{ scopes: "admin" }, 400, /body\.scopes/],
     [{ scopes: ["admin", scopeName("admin")] }, 400, /body\.scopes\.1: this scope is listed twice/],
-    [{ scope: ["admin"] }, 400, /scope/],
+    [{ scopes: ["admin"], scope: ["admin"] }, 400, /scope/],
     [{ scopes: [7] }, 400, /body\.scopes\.0/],
   ])("refuses the body %j and names the field", async (body, status, message) => {
     await expect(cluster.at(0).client.createCredential(body as never)).rejects.toMatchObject({

@@ -126,7 +126,7 @@ describe("cluster init", () => {
     const made = await bootstrapped(agent, authority.issue(), "alone");
     const client = clientOf(agent, made);
     expect(await client.initCluster()).toEqual({ cluster_id: made.cluster_id, client_id: made.client_id });
-    const other = await client.createCredential();
+    const other = await client.createCredential({ scopes: ["admin"] });
     const recreated = await client.initCluster({ force: true });
     expect(recreated.cluster_id).not.toBe(made.cluster_id);
     expect(recreated.client_id.slice(4)).toBe(recreated.cluster_id.slice(4));

@@ -28,7 +28,11 @@ describe("a member's key that was stolen", () => {
     cluster = await startLoopbackCluster(4);
     honest = cluster.members.slice(0, 3);
     const { client, made } = cluster.at(0);
-    operators = [made, await client.createCredential(), await client.createCredential({ scopes: ["services.write"] })];
+    operators = [
+      made,
+      await client.createCredential({ scopes: ["admin"] }),
+      await client.createCredential({ scopes: ["services.write"] }),
+    ];
     for (const [source, target] of [
       [0, 1],
       [1, 2],

@@ -51,7 +51,6 @@ describe("the OpenAPI document", () => {
     expect(optional.map(({ operation }) => operation.operationId).sort()).toEqual([
       "approveService",
       "blockPerson",
-      "createCredential",
       "initCluster",
       "putDeviceDefaults",
       "reopen",

@@ -11,10 +11,10 @@ import { fields } from "../../view/table.ts";
 export default class CredentialsCreate extends ClusterCommand {
   static override summary = "Create a credential for a program, and print its secret.";
   static override description =
-    "It gets at most the scopes of the credential that creates it. The secret is printed once and cannot be recovered. For a person who uses the CLI, arctic credentials invite is easier.";
+    "It needs --role or --scopes, and gets at most the scopes of the credential that creates it. The secret is printed once and cannot be recovered. For a person who uses the CLI, arctic credentials invite is easier.";
   static override examples = [
     "arctic credentials create --name monitoring --scopes peers.read,services.read",
-    "arctic credentials create --json > monitoring.json",
+    "arctic credentials create --role viewer --json > monitoring.json",
   ];
   static override flags = {
     name: Flags.string({ helpValue: "NAME", summary: "Name of the credential, which the history shows." }),

@@ -2,6 +2,7 @@ import type { Client, Credential } from "@arctic/client";
 import { type ClientId, includesScope, parseScopes } from "@arctic/core";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
+import type { InferredFlags } from "@oclif/core/interfaces";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import {
@@ -14,7 +15,15 @@ import {
 import { warn } from "../../devices/warnings.ts";
 import { instantFlag } from "../../flags/time-flag.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
-import { ask, confirm } from "../../host/prompt.ts";
+import { confirm } from "../../host/prompt.ts";
+import {
+  decide,
+  keepFlags,
+  namesOf,
+  type RemainingAccess,
+  remainingAccessIn,
+  sayRemainingAccess,
+} from "../../license/remaining-access.ts";
 import { sayRestoredAccess, withAgreement } from "../../license/restored-access.ts";
 import { pickCredential } from "../../session/pick.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
@@ -25,25 +34,30 @@ import { oneLine } from "../../view/table.ts";
 export default class CredentialsDelete extends PolicyCommand {
   static override summary = "Revoke a credential permanently, or withdraw its ticket.";
   static override description =
-    "Its open tickets become invalid. The peers, networks and rules that it added stay. The CLI lists the credentials that it created and the " +
-    "devices that it added or re-keyed, and asks whether to remove them too; with --yes they stay, unless you add --with-created or " +
-    "--with-devices. If its secret was stolen, add --decisions-until with the last time when the secret was safe: that undoes its " +
+    "Its open tickets become invalid. The peers, networks and rules that it added stay. If it has created credentials, or has added or " +
+    "re-keyed devices, the CLI lists them and asks whether to remove them too. A script must decide with the flags --with-… or " +
+    "--keep-…. If its secret was stolen, add --decisions-until with the last time when the secret was safe: that undoes its " +
     "later additions and changes, but everything that it revoked or deleted stays removed. If the theft was earlier than you thought, " +
     "run the command again with an earlier time. Before any access returns, the CLI lists it and asks. " +
     "A credential can be revoked by the credential that created " +
     "it, and by that credential's creators. Only the license's operator can revoke the shared credential.";
   static override examples = [
-    "arctic credentials delete bob --with-devices --yes",
+    "arctic credentials delete bob --with-created --with-devices --yes",
     "arctic credentials delete cli_01JD0000000000000000000000 --decisions-until 2026-03-01T08:00:00Z",
   ];
   static override args = {
     client: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the credential." }),
   };
   static override flags = {
-    "with-created": Flags.boolean({ summary: "Also revoke the credentials that it created, directly or indirectly." }),
+    "with-created": Flags.boolean({
+      exclusive: ["keep-created"],
+      summary: "Also revoke the credentials that it created, directly or indirectly.",
+    }),
     "with-devices": Flags.boolean({
+      exclusive: ["keep-devices"],
       summary: "Also delete the devices that the revoked credentials added or re-keyed.",
     }),
+    ...keepFlags,
     "decisions-until": instantFlag({
       helpValue: "TIME",
       summary:
@@ -67,8 +81,9 @@ export default class CredentialsDelete extends PolicyCommand {
     ]);
     const live = all.filter(({ revoked_at }) => revoked_at === undefined);
     const isNamed = ({ name, client_id }: Credential): boolean => args.client === name || args.client === client_id;
-    // A revoked credential can be revoked again, from an earlier time.
-    const candidates = until !== undefined && !live.some(isNamed) && all.some(isNamed) ? all : live;
+    const isOpen = live.some(isNamed) || (until === undefined && findTicket(tickets, args.client) !== undefined);
+    // A revoked credential can be named again: to finish an interrupted run, or to revoke it from an earlier time.
+    const candidates = !isOpen && all.some(isNamed) ? all : live;
     const ticket = candidates.some(({ name }) => name === args.client) ? undefined : findTicket(tickets, args.client);
     if (ticket !== undefined && flags["dry-run"])
       return this.print(flags, { withdrawn: ticket.id }, () => `This withdraws ${ticket.id}. Nothing was changed.`);
@@ -77,8 +92,6 @@ export default class CredentialsDelete extends PolicyCommand {
       return this.print(flags, value, () => oneLine(text));
     }
     const { client_id } = pickCredential(candidates, args.client);
-    const created = createdBy(client_id, all).filter((one) => candidates.includes(one));
-    if (created.length > 0) say(oneLine(`${args.client} has created these credentials: ${namesOf(created)}`));
     const caller = live.find(({ is_current }) => is_current);
     const mayDeleteDevices = includesScope(parseScopes(caller?.scopes ?? []), "access.write");
     // A failure to list the devices must not prevent the revocation.
@@ -93,42 +106,35 @@ export default class CredentialsDelete extends PolicyCommand {
         },
       );
 
-    const named = [client_id, ...(flags["with-created"] ? created.map((one) => one.client_id) : [])];
-    const deletions = (flags["with-devices"] ? devicesOf(named, before?.devices ?? []) : []).map(({ name }) => ({
-      type: "device" as const,
-      name,
-      value: null,
-    }));
-    if (flags["dry-run"]) for (const id of named) await previewRevocation(client, id, flags);
+    const { withCreated, withDevices, keeps } = await decideAboutRest(client, client_id, flags);
+    const isDue = ({ revoked_at }: Credential): boolean =>
+      revoked_at === undefined || (until !== undefined && candidates === all);
+    const created = withCreated ? createdBy(client_id, all) : [];
+    const deletions = (withDevices ? devicesOf([client_id, ...idsOf(created)], before?.devices ?? []) : []).map(
+      ({ name }) => ({ type: "device" as const, name, value: null }),
+    );
+    if (flags["dry-run"])
+      for (const id of [client_id, ...idsOf(created.filter(isDue))]) await previewRevocation(client, id, flags, keeps);
     if (deletions.length > 0 && !(await this.mayChange(client, deletions, flags))) return;
     if (flags["dry-run"]) return this.print(flags, { revoked: client_id }, () => "Nothing was changed.");
 
     const effect = until === undefined ? "" : ` and undo its decisions after ${until}`;
     await confirm(`Revoke the credential ${client_id}${effect}? This is permanent.`, flags);
     if (until !== undefined) await this.watchDeviceFiles(client, before?.devices ?? []);
-    // If the agent will refuse to revoke the named credential, the credentials that it created must not be revoked
-    // first.
-    const isAbove = createdBy(caller?.client_id ?? "", all).some((one) => one.client_id === client_id);
-    const offer = async (question: string) => isAbove && !flags.yes && (await ask(question));
-    const withCreated = flags["with-created"] || (created.length > 0 && (await offer("Revoke those credentials too?")));
-    // Revoke descendants before their creators, so that an interrupted run can be repeated.
-    const also = isAbove && withCreated ? created.map((one) => one.client_id).reverse() : [];
-    const revoked = [...also, client_id];
-    const added = devicesOf(revoked, before?.devices ?? []).map(({ name }) => name);
-    if (added.length > 0)
-      say(
-        oneLine(
-          `${args.client}${also.length > 0 ? " or those credentials" : ""} added or re-keyed these devices: ${added.join(", ")}`,
-        ),
-      );
-    const withDevices =
-      flags["with-devices"] || (added.length > 0 && mayDeleteDevices && (await offer("Delete those devices too?")));
-
-    await revokeAll(client, revoked, flags);
+    // List the credentials again after each revocation, because a credential can create others until it is revoked.
+    const revoked: ClientId[] = [];
+    let below: Credential[] = [];
+    for (let next: ClientId | undefined = client_id; next !== undefined; ) {
+      await revokeAfter(revoked, client, next, flags, keeps);
+      revoked.push(next);
+      below = createdBy(client_id, await client.allCredentials({ include_revoked: "true" }));
+      next = withCreated ? idsOf(below.filter(isDue)).find((id) => !revoked.includes(id)) : undefined;
+    }
+    const also = revoked.slice(1);
     const keepsRemovals = until !== undefined && !flags["undo-removals"];
-    const devices = await settleDevices(client, before, { revoked, withDevices, keepsRemovals });
-    const left = new Set((await client.allCredentials()).map((one) => one.client_id));
-    const kept = created.filter((one) => left.has(one.client_id));
+    const holders = [client_id, ...(withCreated ? idsOf(below) : [])];
+    const devices = await settleDevices(client, before, { revoked: holders, withDevices, keepsRemovals });
+    const kept = below.filter(({ revoked_at }) => revoked_at === undefined);
     const value = {
       revoked: client_id,
       also_revoked: also,
@@ -146,38 +152,65 @@ export default class CredentialsDelete extends PolicyCommand {
   }
 }
 
-interface RevocationFlags {
-  readonly yes: boolean;
-  readonly "decisions-until": string | undefined;
-  readonly "undo-removals": boolean;
+type RevocationFlags = InferredFlags<typeof CredentialsDelete.flags> & { readonly yes: boolean };
+type Query = NonNullable<Parameters<Client["deleteCredential"]>[1]>;
+
+interface Decision {
+  readonly withCreated: boolean;
+  readonly withDevices: boolean;
+  /** Tells the agent what is decided. The CLI itself removes the rest, after the revocation. */
+  readonly keeps: Query;
 }
 
-/** Revokes the credentials in order. If the operator declines one, the Failure names those that are already revoked. */
-async function revokeAll(client: Client, ids: readonly ClientId[], flags: RevocationFlags): Promise<void> {
-  for (const [index, id] of ids.entries()) {
-    try {
-      await awaitRemoval(revokeOne(client, id, flags));
-    } catch (error) {
-      if (index === 0 || !(error instanceof Failure) || error.code !== "NOT_CONFIRMED") throw error;
-      throw new Failure(EXIT.partial, error.code, `revoked ${ids.slice(0, index).join(", ")}, but not ${id}.`);
-    }
+/** Finds out what would outlast the credential. Throws a Failure if neither a flag nor a person decides about it. */
+async function decideAboutRest(client: Client, id: ClientId, flags: RevocationFlags): Promise<Decision> {
+  const remainingWith = (keeps: Query): Promise<RemainingAccess | undefined> =>
+    client
+      .deleteCredential(id, { ...cutoffOf(flags), ...keeps, dry_run: "true", restore_access: "true" })
+      .then(() => undefined, remainingAccessIn);
+  let { "with-created": withCreated = false, "with-devices": withDevices = false } = flags;
+  const remaining = await remainingWith({});
+  if (remaining === undefined) return { withCreated, withDevices, keeps: {} };
+  sayRemainingAccess(remaining);
+  const forDevices = "Add --with-devices to delete the devices, or --keep-devices.";
+  if (remaining.credentials.length > 0 && !withCreated && !flags["keep-created"]) {
+    const lacksBoth = remaining.devices.length > 0 && !withDevices && !flags["keep-devices"];
+    const next = `Add --with-created to revoke the credentials, or --keep-created.${lacksBoth ? ` ${forDevices}` : ""}`;
+    withCreated = await decide("Revoke those credentials too?", flags, next);
   }
+  // A credential that stays keeps its devices.
+  const { devices = [] } = (withCreated ? remaining : await remainingWith({ keep_created: "true" })) ?? {};
+  if (devices.length > 0 && !withDevices && !flags["keep-devices"])
+    withDevices = await decide(oneLine(`Delete ${devices.join(", ")} too?`), flags, forDevices);
+  return { withCreated, withDevices, keeps: { keep_created: "true", keep_devices: "true" } };
 }
 
-async function previewRevocation(client: Client, id: ClientId, flags: RevocationFlags): Promise<void> {
-  const decisions_until = flags["decisions-until"];
-  say(`This revokes ${id}${decisions_until ? `, and undoes its decisions after ${decisions_until}` : ""}.`);
-  const removals = flags["undo-removals"] ? "undo" : "keep";
-  await client
-    .deleteCredential(id, { ...(decisions_until && { decisions_until, removals }), dry_run: "true" })
-    .catch(sayRestoredAccess);
+function cutoffOf({ "decisions-until": decisions_until, "undo-removals": undoes }: RevocationFlags): Query {
+  return decisions_until === undefined ? {} : { decisions_until, removals: undoes ? "undo" : "keep" };
 }
 
-function revokeOne(client: Client, id: ClientId, flags: RevocationFlags): Promise<unknown> {
-  const decisions_until = flags["decisions-until"];
-  if (decisions_until === undefined) return client.deleteCredential(id);
-  const removals = flags["undo-removals"] ? "undo" : "keep";
-  return withAgreement(flags, (agreed) => client.deleteCredential(id, { decisions_until, removals, ...agreed }));
+async function previewRevocation(client: Client, id: ClientId, flags: RevocationFlags, keeps: Query): Promise<void> {
+  const until = flags["decisions-until"];
+  say(`This revokes ${id}${until ? `, and undoes its decisions after ${until}` : ""}.`);
+  await client.deleteCredential(id, { ...cutoffOf(flags), ...keeps, dry_run: "true" }).catch(sayRestoredAccess);
+}
+
+/** Revokes a credential. If the operator declines, the Failure names the credentials that are already revoked. */
+async function revokeAfter(
+  done: readonly ClientId[],
+  client: Client,
+  id: ClientId,
+  flags: RevocationFlags,
+  keeps: Query,
+): Promise<void> {
+  try {
+    await awaitRemoval(
+      withAgreement(flags, (agreed) => client.deleteCredential(id, { ...cutoffOf(flags), ...keeps, ...agreed })),
+    );
+  } catch (error) {
+    if (done.length === 0 || !(error instanceof Failure) || error.code !== "NOT_CONFIRMED") throw error;
+    throw new Failure(EXIT.partial, error.code, `revoked ${done.join(", ")}, but not ${id}.`);
+  }
 }
 
 interface Revocation {
@@ -222,6 +255,6 @@ function createdBy(id: string, all: readonly Credential[]): Credential[] {
   return all.filter(({ created_by }) => created_by === id).flatMap((one) => [one, ...createdBy(one.client_id, all)]);
 }
 
-function namesOf(clients: readonly Credential[]): string {
-  return clients.map(({ name, client_id }) => (name === undefined ? client_id : `${name} (${client_id})`)).join(", ");
+function idsOf(clients: readonly Credential[]): ClientId[] {
+  return clients.map(({ client_id }) => client_id);
 }

@@ -8,7 +8,7 @@ export default class CredentialsInvite extends ClusterCommand {
   static override summary = "Create a ticket with which another operator or machine can log in.";
   static override description =
     "Run arctic login TICKET on the other machine. It must be able to reach the answering peer, or a relay if that peer is behind NAT. It gets a credential " +
-    "of its own, which the history shows under this name. The ticket works once, within one hour. Keep it secret until then.";
+    "of its own, which the history shows under this name, with the rights of --role or --scopes. The ticket works once, within one hour. Keep it secret until then.";
   static override examples = [
     "arctic credentials invite --name bob --role operator",
     "arctic credentials invite --name pipeline --scopes peers.read,services.read,services.write",

@@ -13,26 +13,23 @@ import { fields } from "../../view/table.ts";
 export default class CredentialsRotate extends ClusterCommand {
   static override summary = "Replace the secret of the cluster's shared credential.";
   static override description =
-    "The previous secret works for another 24 hours, so other operators can switch. If the secret may be stolen, add --now: the " +
+    "If the configuration has the shared credential, the CLI saves the new secret there. The previous secret works for another 24 hours, so other operators can switch. If the secret may be stolen, add --now: the " +
     "previous secret then stops working immediately. Check arctic peers list and arctic credentials list for changes that you did not make. If " +
     "someone else has already replaced the secret, recover the cluster with its license: arctic license operator-key.";
-  static override examples = [
-    "arctic credentials rotate --update-config",
-    "arctic credentials rotate --update-config --now --yes",
-  ];
+  static override examples = ["arctic credentials rotate", "arctic credentials rotate --update-config --now --yes"];
   static override flags = {
     now: Flags.boolean({ summary: "Invalidate the previous secret immediately instead of after 24 hours." }),
-    "update-config": Flags.boolean({ summary: "Save the new secret in the configuration instead of printing it." }),
+    "update-config": Flags.boolean({
+      allowNo: true,
+      summary: "Only save the new secret in the configuration, and do not print it. --no-update-config only prints it.",
+    }),
   };
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CredentialsRotate);
-    const isSaved = flags["update-config"];
     const session = await this.connect(flags);
-    if (isSaved) {
-      requireWritable(session.configPath);
-      await requireSharedClient(session);
-    }
+    const isSaved = await shouldSave(session, flags["update-config"]);
+    if (isSaved) requireWritable(session.configPath);
     const end = flags.now ? "at once" : "in 24 hours";
     await confirm(`Replace the secret of the shared credential? The previous secret expires ${end}.`, flags);
     const entry = isSaved ? await configEntryOf(session) : undefined;
@@ -43,25 +40,25 @@ export default class CredentialsRotate extends ClusterCommand {
     const { client_secret, ...rest } = rotated;
     const text = fields([
       ["client", rotated.client_id],
-      ["secret", isSaved ? `saved in ${session.configPath}` : client_secret],
+      ["secret", flags["update-config"] ? `saved in ${session.configPath}` : client_secret],
       ["rotated at", rotated.rotated_at],
       ["previous secret", flags.now ? "ended" : `works until ${rotated.previous_accepted_until}`],
     ]);
-    if (isSaved) return this.print(flags, { ...rest, config: session.configPath }, () => text);
+    if (flags["update-config"]) return this.print(flags, { ...rest, config: session.configPath }, () => text);
     printOrRescue(clientSecretText(rotated), () => this.print(flags, rotated, () => text));
-    say("Save the secret now: it is not shown again.");
+    say(isSaved ? `The secret is saved in ${session.configPath}.` : "Save the secret now: it is not shown again.");
   }
 }
 
 /**
- * Throws a Failure if the configured credential is not the shared credential, because the rotated secret would not
- * match it.
+ * By default, the secret is saved if the configuration has the shared credential. Throws a Failure if the flag asks to save it
+ * in place of another credential's secret.
  */
-async function requireSharedClient(session: ClusterSession): Promise<void> {
-  const { cluster } = session;
-  if (cluster === undefined) return;
-  const { client_id } = await session.client.getClusterCredentials();
-  if (client_id === cluster.client_id) return;
+async function shouldSave({ cluster, client }: ClusterSession, flag: boolean | undefined): Promise<boolean> {
+  if (cluster === undefined || flag === false) return flag === true;
+  const { client_id } = await client.getClusterCredentials();
+  if (client_id === cluster.client_id) return true;
+  if (flag === undefined) return false;
   throw configFailure(
     `the configuration uses the credential ${cluster.client_id}, not the shared credential ${client_id}. Nothing was changed.`,
     "Run this with a configuration that uses the shared credential.",

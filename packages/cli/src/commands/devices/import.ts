@@ -56,7 +56,7 @@ export default class DevicesImport extends PolicyCommand {
       helpValue: "FOLDER",
       summary: "Where to write the files of a list. Default: the current folder.",
     }),
-    reinstate: Flags.boolean({ summary: "Also admit keys that were revoked, for example by deleting their devices." }),
+    reinstate: Flags.boolean({ summary: "Also add the devices that were deleted, or whose keys were revoked." }),
     forget: Flags.boolean({
       exclusive: ["dry-run"],
       summary: "Erase the imported keys, and return a gateway without devices to its own key and port.",
@@ -92,7 +92,8 @@ export default class DevicesImport extends PolicyCommand {
     if (flags.out !== undefined) throw usageFailure("--out is only for a list: a server's clients keep their files.");
     const { privateKey: private_key, port } = file;
     const public_key = wireguardPublicKey(Buffer.from(private_key, "base64url"));
-    const { is_port_taken, addresses } = await client.checkImportedServer({ public_key, port });
+    const client_keys = file.clients.map(({ publicKey }) => publicKey);
+    const { is_port_taken, addresses } = await client.checkImportedServer({ public_key, port, client_keys });
     const blocked = `another program on ${gateway.name} uses UDP port ${port}, probably the old WireGuard interface.`;
     const next = "Stop it before the import, for example with systemctl disable --now wg-quick@wg0.";
     if (is_port_taken && !flags["dry-run"])
@@ -140,9 +141,13 @@ export default class DevicesImport extends PolicyCommand {
     const existing = new Map((await client.allDevices()).map((device) => [device.name, device]));
     const defaults = deviceFieldsFrom({ peer: gateway.id, group: flags.group }, peers);
     const { out = ".", reinstate } = flags;
+    // A row without a key would give a deleted device a new key.
+    const formerNames = new Set(reinstate ? [] : (await client.allRevokedKeys()).map(({ device }) => device));
+    const isDeleted = (name: string): boolean => formerNames.has(name) && !existing.has(name);
     const files: PendingFile[] = [];
     const changes = rows.flatMap((row): PolicyChange[] => {
       const { name } = row;
+      if (isDeleted(name)) return [];
       const file = row.flags["public-key"] ? undefined : pendingFileOf(name, out, existing.get(name));
       if (file !== undefined) files.push(file);
       if (existing.has(name)) return [];
@@ -152,6 +157,9 @@ export default class DevicesImport extends PolicyCommand {
     const kept = rows.flatMap(({ name }) => (existing.has(name) ? name : []));
     const notes = [...listNotes];
     if (kept.length > 0) notes.push(`Skipped, because they already exist: ${shortNames(kept)}.`);
+    const deleted = rows.map(({ name }) => name).filter(isDeleted);
+    if (deleted.length > 0)
+      notes.push(`Skipped, because they were deleted: ${shortNames(deleted)}. To add them again, add --reinstate.`);
     if (!(await this.#mayImport(client, changes, notes, flags))) return;
 
     saveKeys(files);

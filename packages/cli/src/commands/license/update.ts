@@ -5,8 +5,9 @@ import * as Args from "@oclif/core/args";
 import { requireWritable } from "../../config/config-file.ts";
 import { keepLockedOut, readDeviceState } from "../../devices/offboarding.ts";
 import { warn } from "../../devices/warnings.ts";
-import { usageFailure } from "../../host/failure.ts";
+import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { licenseFields, readLicense } from "../../license/license-file.ts";
+import { decide, keepFlags, remainingAccessIn, sayRemainingAccess } from "../../license/remaining-access.ts";
 import { withAgreement } from "../../license/restored-access.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { configEntryOf, saveClient } from "../../session/update-config.ts";
@@ -17,7 +18,8 @@ export default class LicenseUpdate extends ClusterCommand {
   static override description =
     "It reaches all peers within a heartbeat. If the license contains the operator key from arctic license operator-key, the " +
     "configuration uses that operator from then on. If no credential's secret works any more, use the recovery token of a host. " +
-    "If the license would restore access that was removed, the CLI lists that access and asks.";
+    "If the license would restore access that was removed, the CLI lists that access and asks. It also asks if the license revokes " +
+    "a credential whose own credentials or devices remain. A script must then add --keep-created or --keep-devices.";
   static override examples = [
     "arctic license update license-2.json",
     "arctic license update license-2.json --url https://10.0.0.1:8080 --recovery-token-file recovery.token",
@@ -25,6 +27,7 @@ export default class LicenseUpdate extends ClusterCommand {
   static override args = {
     license: Args.string({ required: true, ignoreStdin: true, description: "License file." }),
   };
+  static override flags = keepFlags;
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(LicenseUpdate);
@@ -43,7 +46,20 @@ export default class LicenseUpdate extends ClusterCommand {
     const operator = prepared?.client_id === document.operator?.client_id ? prepared : undefined;
     if (operator !== undefined) requireWritable(session.configPath);
     const entry = operator === undefined ? undefined : await configEntryOf(session);
-    const reply = await withAgreement(flags, (agreed) => session.client.putLicense(document, agreed));
+    const install = (keepsCreated: boolean, keepsDevices: boolean) =>
+      withAgreement(flags, (agreed) =>
+        session.client.putLicense(document, {
+          ...agreed,
+          ...(keepsCreated && { keep_created: "true" }),
+          ...(keepsDevices && { keep_devices: "true" }),
+        }),
+      );
+    const reply = await install(flags["keep-created"], flags["keep-devices"]).catch(async (error: unknown) => {
+      sayRemainingAccess(remainingAccessIn(error));
+      const next = "Delete them first, or add --keep-created for the credentials, and --keep-devices for the devices.";
+      if (await decide("Keep them?", flags, next)) return install(true, true);
+      throw new Failure(EXIT.general, "NOT_CONFIRMED", "nothing was changed.", { next });
+    });
     if (operator !== undefined && entry !== undefined) saveClient(session, entry, operator);
     this.print(flags, reply, () => licenseFields(reply.license, Date.now()));
     if (operator !== undefined) say(`${session.configPath} now uses the license's operator ${operator.client_id}.`);

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Client, ConnectionError, type Peer } from "@arctic/client";
+import { type Change, type Client, ConnectionError, type Peer } from "@arctic/client";
 import { type Configuration, changesOf, isPolicyStep, reasonForReplacing } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
@@ -9,10 +9,11 @@ import { dryRunFlags, FUTURE_PEER } from "../../access/preview.ts";
 import { configPathOf } from "../../config/config-file.ts";
 import { awaitKeyAt, warnIfKeyIsShared } from "../../devices/failover.ts";
 import { readConfiguration, readHistory } from "../../history/configuration.ts";
-import { type Legacy, legaciesIn, legacyOfMember, replacementPlan } from "../../history/replacement-plan.ts";
+import { type Legacy, legaciesIn, legacyOfMember, replacementPlan, unsettled } from "../../history/replacement-plan.ts";
 import { carryOut } from "../../history/steps.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
+import { namesOf } from "../../license/remaining-access.ts";
 import { readRootKey } from "../../license/root-key.ts";
 import type { GlobalFlags } from "../../oclif/base-command.ts";
 import { openLocalAgent, RESET_COMMAND } from "../../session/local-agent.ts";
@@ -29,6 +30,8 @@ import {
   isSuccessorOf,
   joinAsSuccessor,
   nameIn,
+  outrankedCredentials,
+  revokeOutranked,
   saveSuccessor,
 } from "../../ticket/succession.ts";
 import { say } from "../../view/output.ts";
@@ -58,7 +61,12 @@ export default class PeersReplace extends PolicyCommand {
       helpValue: "FILE",
       exclusive: ["with"],
       summary:
-        "On the new host: the key from arctic init, in place of a credential. It creates a new admin's credential.",
+        "On the new host: the key from arctic init, in place of a credential. It creates a new admin's credential, and revokes " +
+        "those that arctic init or an earlier replacement has saved on a host.",
+    }),
+    "keep-credentials": Flags.boolean({
+      dependsOn: ["license-key"],
+      summary: "Revoke no credential. Use it only if nobody can read the old host's disk.",
     }),
     ...dryRunFlags,
   };
@@ -88,14 +96,25 @@ export default class PeersReplace extends PolicyCommand {
         : pickPeer(before.peers, flags.with);
     if (given !== undefined && (isEnded(given) || given.is_down === true))
       throw usageFailure(`${flags.with} cannot take over: it is ${isEnded(given) ? "no longer a member" : "down"}.`);
-    const { legacy, isMember } = await findOld(witness, before, args.peer, given, succession !== undefined);
-    const name = String(legacy.settings.name);
+    const { changes } = await readHistory(witness, () => false);
+    const { legacy: whole, isMember } = findOld(changes, before, args.peer, given, succession !== undefined);
+    const name = String(whole.settings.name);
+    // Only the heir is sure to have seen each change of its own services.
+    const legacy =
+      isMember || given === undefined
+        ? whole
+        : unsettled(whole, given.id, before.peers, [
+            changes,
+            (await readHistory(client.viaPeer(given.id), () => false)).changes,
+          ]);
+    const exposed = succession?.rootKey && !flags["keep-credentials"] ? await outrankedCredentials(client) : [];
     const heir = given === undefined ? "a new host" : `${given.name} (${given.id})`;
     const revocation = isMember ? " This revokes it permanently." : "";
     await warnIfKeyIsShared(client, legacy.id, `the old ${name}`);
     if ((await warnOfLostFiles(client, legacy.id as Peer["id"], true)) && isMember)
       say("To keep those files working, restore the host's backup instead: arctic-agent restore FILE");
-    const question = oneLine(`Replace ${name} (${legacy.id}) with ${heir}?${revocation}`);
+    const ending = exposed.length > 0 ? ` It revokes the credentials that it may hold: ${namesOf(exposed)}.` : "";
+    const question = oneLine(`Replace ${name} (${legacy.id}) with ${heir}?${revocation}${ending}`);
     const foreseen = replacementPlan(legacy, given?.id ?? FUTURE_PEER, before).steps;
     // The heir copies the enrolled devices first, so the change of the delegation locks nobody out.
     if (
@@ -104,6 +123,7 @@ export default class PeersReplace extends PolicyCommand {
       }))
     )
       return;
+    await revokeOutranked(client, exposed);
     await this.watchDeviceFiles(client);
     let isRevoked = !isMember;
     const revoke = async (): Promise<void> => {
@@ -170,14 +190,13 @@ async function isFull(client: Client): Promise<boolean> {
 }
 
 /** Finds the peer to replace: a member that is down or has lost its address to the heir, or else the most recently revoked peer with that name. */
-async function findOld(
-  client: Client,
+function findOld(
+  changes: readonly Change[],
   configuration: Configuration,
   text: string,
   heir: Peer | undefined,
   hasLostAddress: boolean,
-): Promise<{ legacy: Legacy; isMember: boolean }> {
-  const { changes } = await readHistory(client, () => false);
+): { legacy: Legacy; isMember: boolean } {
   const others = configuration.peers.filter((peer) => !isEnded(peer) && peer.id !== heir?.id);
   const legacies = legaciesIn(changes).map((legacy) => ({ ...legacy, name: String(legacy.settings.name) }));
   const revoked = legacies.find(({ id }) => id === text) ?? withName(legacies, text)[0];

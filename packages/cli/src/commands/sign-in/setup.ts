@@ -22,7 +22,7 @@ export default class SignInSetup extends PolicyCommand {
     "Run it again to change the settings or to add a gateway: a flag that you leave out keeps its value. The client secret goes " +
     "straight to the gateway's agent, and never through another peer. Exits with 6 if a gateway did not get it.";
   static override examples = [
-    "arctic sign-in setup --issuer https://id.example.com/realms/corp --client-id arctic --peer hq --page-url https://vpn.example.com --group staff --group finance=Finance",
+    "arctic sign-in setup --issuer https://id.example.com/realms/corp --client-id arctic --peer hq --page-url https://vpn.example.com --group staff=Staff --group finance=Finance",
     "arctic sign-in setup --peer lyon --page-url https://vpn-lyon.example.com",
     "arctic sign-in setup --add-group sales=Sales",
     "arctic sign-in setup --client-secret-file new-secret.txt",

@@ -85,7 +85,7 @@ test("a device's key survives a full stdout", async () => {
   await expectSavedKeyOf("laptop", stderr);
 });
 
-test.each(["credentials create", "credentials rotate --now --update-config --yes"])(
+test.each(["credentials create --role viewer", "credentials rotate --now --update-config --yes"])(
   "the secret of %s survives a lost reply",
   async (line) => {
     const client = clientOf(office.agent, parse(savedText(await runWithLostReply(line))));

@@ -20,11 +20,22 @@ describe("devices", () => {
     for (const { name } of await office.client.allRules()) await office.client.deleteRule(name);
   });
 
-  test("a leaver's devices are named, even after a colleague's edit", async () => {
+  test("a leaver's devices need a decision, even after a colleague's edit, and even from a license", async () => {
     await add("home-pc", await office.colleague("lea"));
     await founder.ok("devices update home-pc --group staff");
-    expect(await founder.ok("credentials delete lea --yes")).toContain("These devices stay: home-pc.");
+    const id = (await office.client.allCredentials()).find(({ name }) => name === "lea")?.client_id ?? "cli_";
+    const refusal = { code: "CONFLICT", details: { remaining_access: { credentials: [], devices: ["home-pc"] } } };
+    await expect(office.client.deleteCredential(id)).rejects.toMatchObject(refusal);
+    const { license, authority } = office.cluster;
+    const issued_at = new Date().toISOString();
+    const ends = [{ id, decisions_until: issued_at }];
+    const successor = authority.issue({ license_id: license.license_id, issued_at, ends });
+    await expect(office.client.putLicense(successor)).rejects.toMatchObject(refusal);
+    expect((await founder.run("credentials delete lea --yes")).code).toBe(2);
+    expect(await founder.ok("credentials delete lea --keep-devices --yes")).toContain("These devices stay: home-pc.");
     expect(await deviceNames()).toEqual(["home-pc"]);
+    await founder.ok("credentials delete lea --with-devices --yes");
+    expect(await deviceNames()).toEqual([]);
   });
 
   test("--with-devices deletes what the revoked clients added or re-keyed, and a refusal deletes nothing", async () => {

@@ -18,7 +18,7 @@ async function officeWithAccess(owner: number): Promise<Office> {
   const { founder, cluster } = office;
   await founder.ok("devices add laptop --peer peer-0");
   await founder.ok("access allow --name web --from laptop --to hq");
-  await founder.ok("credentials create --name leaver");
+  await founder.ok("credentials create --name leaver --role admin");
   await founder.ok(`peers invite --network 10.5.0.0/24 --network-name annex --peer peer-${owner}`);
   await cluster.at(owner).client.createService({
     name: "lab",

@@ -43,12 +43,16 @@ test("a revoked colleague's tickets end, her configuration stays, and her other 
   const phone = await colleague("phone", "viewer", home);
   await dora.ok("access allow --name hers --from hq --to shop");
   const { ticket } = await dora.json("peers invite --network 10.4.0.0/24 --network-name hers");
-  expect(await admin.ok("credentials delete dora --yes")).toMatch(/Still valid: home .*phone/);
+  expect(await admin.run("credentials delete dora --yes")).toMatchObject({
+    code: 2,
+    stderr: expect.stringMatching(/home .*phone.*--keep-created/s),
+  });
+  expect(await admin.ok("credentials delete dora --keep-created --yes")).toMatch(/Still valid: home .*phone/);
   expect((await admin.run(`join ${ticket} ${company.on("spare")}`)).code).toBe(1);
   await expect.poll(() => namesIn("networks")).toEqual(["hq", "shop"]);
   expect(await namesIn("rules")).toEqual(["hers", "web"]);
   await home.ok("access delete hers --yes");
-  await admin.ok("credentials delete home --with-created --yes");
+  await admin.ok("credentials delete dora --with-created --yes");
   expect((await phone.run("status")).code).toBe(5);
 });
 
@@ -64,7 +68,7 @@ test("a viewer diagnoses everything and opens nothing, and an output names the s
     await viewer.ok(line);
   expect((await viewer.run("trace 10.2.0.7 10.1.0.5 tcp/443")).stderr).toContain("data plane of this host");
   const writes = ["access allow --from all --to all", "services create --target-peer b --dest-cidr 10.2.0.0/24"];
-  for (const line of [...writes, "peers invite", "credentials invite --name x"])
+  for (const line of [...writes, "peers invite", "credentials invite --name x --role admin"])
     expect((await viewer.run(line)).code).toBe(5);
   const narrow = company.person("narrow");
   await narrow.ok(`login ${(await admin.json("credentials invite --name narrow --scopes peers.read")).ticket}`);

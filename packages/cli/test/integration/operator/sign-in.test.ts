@@ -65,14 +65,14 @@ async function publish(groups: string[], leaseSeconds: number): Promise<void> {
   await expect.poll(lease).toMatchObject({ groups, is_active: leaseSeconds > 0 });
 }
 
-const FIRST = `sign-in setup --issuer ${ISSUER} --client-id arctic --peer peer-1 --page-url https://vpn.example/ --group staff --group finance=Finance`;
+const FIRST = `sign-in setup --issuer ${ISSUER} --client-id arctic --peer peer-1 --page-url https://vpn.example/ --group staff=* --group finance=Finance`;
 
 test.each([
   ["sign-in setup --client-id arctic", 2, "needs --issuer, --peer, --page-url, --group"],
   [FIRST, 2, "Add --client-secret-file"],
   [`${FIRST} --lasts 12`, 2, "not a duration"],
   [`${FIRST} --group sales=`, 2, "is empty"],
-  [`${FIRST} --group hq`, 1, "has the name of the network hq"],
+  [`${FIRST} --group hq=*`, 1, "has the name of the network hq"],
   [FIRST.replace("https://vpn", "http://vpn"), 2, "--page-url needs https://"],
   [FIRST.replace(ISSUER, `${ISSUER}/`), 1, "peer-1 cannot use the issuer"],
 ])("a wrong set-up changes nothing (%#)", async (line, code, text) => {

@@ -44,7 +44,7 @@ const SAMPLES: Record<ResourceType, Sample> = {
   },
   revoked_key: { command: "devices delete lost", effects: { locked_out: [{ device: "lost" }] } },
   delegation: {
-    command: `sign-in setup --issuer ${provider.issuer} --client-id arctic --public-client --peer north-0 --page-url https://vpn.example --group staff --group finance=cn=Finance`,
+    command: `sign-in setup --issuer ${provider.issuer} --client-id arctic --public-client --peer north-0 --page-url https://vpn.example --group staff=* --group finance=cn=Finance`,
     effects: opening("people in staff"),
   },
   block: { command: `people block ${PERSON}`, lift: `people unblock ${PERSON}` },
