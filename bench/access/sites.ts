@@ -70,7 +70,7 @@ async function startSite(world: World<string>, number: number, rootsPath: string
   await serve(world, lan, [`10.71.${number}.2`], PORTS);
   const programs = {
     "arctic-dataplane": { file: BUILT, flags: ["--workers", "1"] },
-    "arctic-agent": { file: AGENT, settings: { ARCTIC_LICENSE_ROOTS: rootsPath } },
+    "arctic-agent": { file: AGENT, settings: { ARCTIC_LICENSE_ROOTS: rootsPath, ARCTIC_OPEN_BOOTSTRAP: "on" } },
   };
   const cluster = await startCluster({ world, gateways: { [site]: programs } });
   return { agent: cluster.process(site, "arctic-agent"), dataplane: cluster.process(site, "arctic-dataplane") };

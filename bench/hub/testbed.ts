@@ -50,7 +50,7 @@ export async function openStar(count: number, limitMb: number, checkout: string)
   const outside = openOwnNamespace();
   const hubPids = () => pidsOf(namespaceNamed(world.name("hub")), /./);
 
-  const settings = { ...programEnvironment(), ARCTIC_LICENSE_ROOTS: rootsPath };
+  const settings = { ...programEnvironment(), ARCTIC_LICENSE_ROOTS: rootsPath, ARCTIC_OPEN_BOOTSTRAP: "on" };
   const ofDataplane = { flags: ["--workers", "1"], settings: { ARCTIC_DNS_UPSTREAMS: ISP_RESOLVER } };
   const startGateway = (host: "hub" | "shop", prepare: string): Promise<Cluster<string>> => {
     // A real gateway does not share its CPUs with other sites, so give it the highest priority.

@@ -127,7 +127,7 @@ export class Branches {
   }
 
   async #rotate(): Promise<void> {
-    await this.#run(this.#owner, this.#cluster.hq, "credentials rotate --update-config");
+    await this.#run(this.#owner, this.#cluster.hq, "credentials rotate --now");
     await this.check();
   }
 
@@ -140,6 +140,12 @@ export class Branches {
     const { hq } = cluster;
     const { judge, operators } = this.#steps;
     const first = this.#random.pick(this.#branches.filter(({ isRunning }) => isRunning || isByLicense)) as Site;
+    const service = cluster.running.length === cluster.sites.length ? `supplier-${this.#deadIds.length}` : undefined;
+    if (service !== undefined) {
+      const ends = `--source-peer ${hq.peerId} --target-peer ${first.peerId}`;
+      await this.#run(CARETAKER, hq, `services create --name ${service} ${ends} --dest-cidr 10.66.0.0/16`);
+      await cluster.converge();
+    }
     this.#deadIds.push(hq.peerId);
     await cluster.stop([hq]);
     rmSync(hq.stateDir, { recursive: true });
@@ -156,17 +162,20 @@ export class Branches {
     }
     const key = isByLicense ? ` --license-key ${LICENSE_KEY}` : "";
     const line = `peers replace ${hq.name} --recovery-token-file ${hq.name}/recovery.token${key}`;
-    await carryOut(cluster, this.#steps, this.#random, `${this.#owner} at the new hq: arctic ${line}`, (cutAt) =>
-      cluster.runLocally(this.#owner, hq, `${line} --url ${hq.localUrl} --timeout 90`, cutAt),
+    await carryOut(
+      cluster,
+      this.#steps,
+      this.#random,
+      `${this.#owner} at the new hq: arctic ${line}`,
+      (cutAt) => cluster.runLocally(this.#owner, hq, `${line} --url ${hq.localUrl} --timeout 90`, cutAt),
+      service === undefined ? undefined : () => this.#run(CARETAKER, hq, `services delete ${service}`),
     );
     await cluster.waitUntilAnnounced(first, hq);
     judge.moved(moving, CARETAKER);
-    await this.check();
-
-    if (!isByLicense || !this.#isFounder) return;
-    this.#isFounder = false;
-    await this.#run(this.#owner, hq, `credentials delete ${this.#founderId}`);
-    await judge.checkFact(FOUNDER_REVOKED, this.#owner);
+    if (isByLicense) {
+      this.#isFounder = false;
+      judge.noteFact(FOUNDER_REVOKED, this.#owner);
+    }
     await this.check();
   }
 

@@ -52,9 +52,9 @@ export class Enrolments {
   async #onPage(action: "add" | "new key" | "delete"): Promise<void> {
     const { people, running } = this.#cluster;
     const { known } = this.#steps.judge;
-    const device = this.#random.pick(
-      people.devicesLeft(known).filter(({ site }) => running.some(({ name }) => name === site)),
-    );
+    const left = people.devicesLeft(known).filter(({ site }) => running.some(({ name }) => name === site));
+    const suspended = action === "delete" ? left.filter((one) => people.isSuspended(one, known)) : [];
+    const device = this.#random.pick(suspended.length > 0 ? suspended : left);
     const site = running.find(({ name }) => name === device?.site);
     if (device === undefined || site === undefined) return;
     if (action === "add" && people.labelCountOf(device.person.id) >= MOST_LABELS) return;
@@ -65,7 +65,7 @@ export class Enrolments {
     if (port === undefined) return;
 
     const label = action === "add" ? "tablet" : device.label;
-    const key = action === "delete" ? undefined : generateKeyPairSync("x25519").publicKey.export({ format: "jwk" }).x;
+    const key = action === "delete" ? undefined : newKey();
     const path = { add: "", "new key": `/${label}/file`, delete: `/${label}` }[action];
     this.#steps.log.push(
       `${device.person.name} on the page of ${site.name}: ${action} ${label} ${key?.slice(0, 8) ?? ""}`,
@@ -86,6 +86,18 @@ export class Enrolments {
     const fact: Subject = `enrolment ${this.#serial}`;
     people.note({ ...device, label, key, fact, isAfterReset: factsIn(known).has(RESET) });
     await this.#steps.judge.checkFact(fact, "");
+    if (action === "delete" && people.isSuspended(device, known)) await this.#addAgain(site, port, device);
+  }
+
+  /** A person who has deleted a suspended device cannot add it again, and the refusal leaves no trace. */
+  async #addAgain({ client }: Site, port: number, { person, label }: Enrolled): Promise<void> {
+    this.#steps.log.push(`  and adds ${label} again`);
+    const latest = async () => (await client.getHistory({ enrolled: "true", limit: 1 })).changes[0];
+    const before = await latest();
+    const answer = await askPage(port, person.id, "/api/devices", { label, public_key: newKey() });
+    if (!answer.text.includes("device_suspended")) throw new Violation("a suspended device gets a file", answer.text);
+    const after = await latest();
+    if (after?.id !== before?.id) throw new Violation("a refusal is in the history", after?.summary ?? "");
   }
 
   async #lockOut(commandOf: (device: Enrolled) => [line: string, fact: Subject]): Promise<void> {
@@ -120,6 +132,10 @@ export class Enrolments {
     this.#steps.log.push(`${CARETAKER} at ${site.name}: arctic ${line}`);
     requireSuccess(await this.#cluster.run(CARETAKER, site, line));
   }
+}
+
+function newKey(): string | undefined {
+  return generateKeyPairSync("x25519").publicKey.export({ format: "jwk" }).x;
 }
 
 /** Posts the body, or deletes without a body. */

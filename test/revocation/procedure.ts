@@ -8,13 +8,17 @@ import { requireSuccess, type Steps } from "./steps.ts";
 /** About as many messages as a procedure prints. */
 const MESSAGES = 8;
 
-/** @param run runs the command. With `cutAt`, the command ends when it prints the message with that number. */
+/**
+ * @param run runs the command. With `cutAt`, the command ends when it prints the message with that number.
+ * @param close removes something that the procedure has made. A repetition then always follows, and must not bring it back.
+ */
 export async function carryOut(
   cluster: Cluster,
   { log }: Steps,
   random: Random,
   text: string,
   run: (cutAt?: number) => Promise<Result>,
+  close?: () => Promise<unknown>,
 ): Promise<void> {
   const cutAt = random.next() < 0.5 ? 1 + Math.floor(random.next() * MESSAGES) : undefined;
   const isRepeated = random.next() < 0.5;
@@ -26,8 +30,10 @@ export async function carryOut(
   }
   requireSuccess(result);
   await cluster.converge();
-  if (!isRepeated) return;
+  if (!isRepeated && close === undefined) return;
 
+  await close?.();
+  await cluster.converge();
   log.push("  run once more");
   const changes = async () => (await cluster.hq.client.getHistory({ limit: 1000 })).changes.map((one) => one.summary);
   const before = await changes();

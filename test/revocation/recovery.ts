@@ -1,5 +1,6 @@
 /** The steps that take a cluster back after a theft. They run while all sites are connected. */
 import { writeFileSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
 import type { Random } from "@arctic/testkit/base/random.ts";
 import type { Result } from "./cli.ts";
 import { type Cluster, LEAVER, LICENSE_KEY, OPERATORS } from "./cluster.ts";
@@ -34,7 +35,7 @@ export class Recovery {
   async revokeStolen(): Promise<void> {
     const name = this.#random.pick(OPERATORS) as string;
     const safe = await this.#safePoint();
-    const result = await this.#run(this.#owner, `credentials delete ${name} --decisions-until ${safe.at}`);
+    const result = await this.#revoke(name, `credentials delete ${name} --decisions-until ${safe.at}`);
     this.#revoked.add(name);
     await this.#checkUndone(name, safe, result);
   }
@@ -47,7 +48,8 @@ export class Recovery {
     const { client_id } = credentials.find(({ is_current }: { is_current: boolean }) => is_current);
     this.#owner = this.#cluster.copyConfig(lost, `owner-${this.#licenses}`);
     const { operator_key } = JSON.parse((await this.#runLocally("license operator-key")).stdout);
-    const result = await this.#renew(` --operator-key ${operator_key} --end ${client_id} --decisions-until ${safe.at}`);
+    const flags = ` --operator-key ${operator_key} --end ${client_id} --decisions-until ${safe.at}`;
+    const result = await this.#renew(flags, client_id);
     this.#revoked.add(client_id);
     this.#steps.operators.add(this.#owner);
     await this.#checkUndone(lost, safe, result);
@@ -69,7 +71,34 @@ export class Recovery {
     return safe;
   }
 
-  async #renew(flags: string): Promise<Result> {
+  /**
+   * Runs a command that revokes a credential, first without a decision about what the credential has made. The command must
+   * then leave nothing behind, or refuse and change nothing.
+   */
+  async #revoke(nameOrId: string, line: string): Promise<Result> {
+    const site = this.#site();
+    const credentials = () => site.client.allCredentials({ include_revoked: "true" });
+    const before = await credentials();
+    const id = before.find(({ name, client_id }) => name === nameOrId || client_id === nameOrId)?.client_id;
+    this.#steps.log.push(`${this.#owner} at ${site.name}: arctic ${line}`);
+    const result = await this.#cluster.run(this.#owner, site, line);
+    const after = await credentials();
+    if (result.error === "USAGE") {
+      if (!isDeepStrictEqual(after, before)) throw new Violation("a failed command has made a change", line);
+      await this.#steps.judge.checkUnchanged(site);
+      return this.#run(this.#owner, `${line} --keep-created --keep-devices`);
+    }
+    requireSuccess(result);
+    const [left] = [
+      ...after.filter(({ created_by, revoked_at }) => created_by === id && revoked_at === undefined),
+      ...(await site.client.allDevices()).filter(({ added_by, key_set_by }) => added_by === id || key_set_by === id),
+    ];
+    if (left !== undefined) throw new Violation("a revoked operator keeps access", left.name ?? "a credential");
+    return result;
+  }
+
+  /** @param ended the credential that the flags revoke */
+  async #renew(flags: string, ended?: string): Promise<Result> {
     const { hq, sites } = this.#cluster;
     this.#licenses += 1;
     const path = `license-${this.#licenses}.json`;
@@ -77,7 +106,8 @@ export class Recovery {
     await this.#runLocally(
       `license renew --key ${LICENSE_KEY} --license license.json --expires never --out ${path}${flags}`,
     );
-    const result = await this.#run(this.#owner, `license update ${path}`);
+    const update = `license update ${path}`;
+    const result = await (ended === undefined ? this.#run(this.#owner, update) : this.#revoke(ended, update));
     const hashes = (): Promise<string[]> =>
       Promise.all(sites.map(async ({ client }) => (await client.getLicense()).hash));
     if (!(await this.#cluster.waitUntil(async () => new Set(await hashes()).size === 1)))

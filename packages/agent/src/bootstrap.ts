@@ -24,7 +24,7 @@ import {
   type SignedRecord,
 } from "@arctic/core";
 import { foundClosedCluster } from "@arctic/core/access";
-import { LEVEL_FIELDS } from "@arctic/core/internal";
+import { isSignedWith, LEVEL_FIELDS } from "@arctic/core/internal";
 import { refusalFromRejection, throwIfRejected } from "./api/http/refusals.ts";
 import { AGENT_VERSION } from "./base/host/version.ts";
 import { commitPeerKey, discardPreparedKey, preparePeerKey } from "./storage/state/peer-key.ts";
@@ -48,7 +48,7 @@ export interface NewPeer {
   readonly reply: Bootstrapped;
 }
 
-/** Verifies the license in a bootstrap request. `isRootLimited`: its root may sign for one customer only. Throws Refusal. */
+/** Verifies the license in a bootstrap request. Returns it with its root. Throws Refusal. */
 export function validateLicense(crypto: Crypto, roots: readonly LicenseRoot[], document: unknown, now: Millis) {
   if (roots.length === 0) {
     throw new Refusal("LICENSE_INVALID", "this agent has no license root: set ARCTIC_LICENSE_ROOTS and restart it");
@@ -63,8 +63,25 @@ export function validateLicense(crypto: Crypto, roots: readonly LicenseRoot[], d
       `the license ${license.license_id} expired at ${license.expires_at}: use a renewed one`,
     );
   }
-  const root = roots.find((candidate) => candidate.key_id === license.key_id);
-  return { license, isRootLimited: root?.customer_id !== undefined };
+  return { license, root: roots.find((candidate) => candidate.key_id === license.key_id) };
+}
+
+/**
+ * Throws Refusal unless the root has permitted the bootstrap of this host. A license proves nothing about its sender,
+ * because every member and every operator has a copy.
+ */
+export function checkPermit(
+  { crypto, tlsFingerprint }: Pick<BootstrapParts, "crypto" | "tlsFingerprint">,
+  root: LicenseRoot | undefined,
+  { permit }: Bootstrap,
+): void {
+  if (permit?.tls_fingerprint === tlsFingerprint && isSignedWith(crypto, "bootstrap", root?.public_key, permit)) return;
+  throw new Refusal(
+    "FORBIDDEN",
+    "a bootstrap from another host needs the key that signed the license (--license-key), or this host's recovery token. " +
+      "To accept anybody who has the license, set ARCTIC_OPEN_BOOTSTRAP=on",
+    { needs_permit: true },
+  );
 }
 
 /**

@@ -19,6 +19,7 @@ export interface Authority {
   readonly rootsPath: string;
   readonly customerId: CustomerId;
   readonly roots: readonly LicenseRoot[];
+  readonly secretKey: Uint8Array;
   issue(terms?: Partial<LicenseTerms>): License;
   remove(): void;
 }
@@ -41,6 +42,7 @@ export function createAuthority(keyId = "test-root", options: { readonly isLimit
     rootsPath,
     customerId,
     roots: [root],
+    secretKey,
     issue: (terms = {}) =>
       issueLicense(
         crypto,

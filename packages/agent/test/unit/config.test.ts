@@ -15,6 +15,7 @@ describe("the configuration", () => {
         apiHost: undefined,
         stateDir: "/var/lib/arctic/agent",
         licenseRootsPath: undefined,
+        isBootstrapOpen: false,
         dataplaneSocket: "/run/arctic/dataplane.sock",
         advertise: [],
         heartbeatEveryMs: 60_000,

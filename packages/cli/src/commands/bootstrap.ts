@@ -7,7 +7,7 @@ import { EXIT, Failure, usageFailure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";
 import { readLicense } from "../license/license-file.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
-import { type BootstrapResult, bootstrapHost } from "../session/bootstrap.ts";
+import { type BootstrapResult, bootstrapHost, licenseKeyFlag, licenseKeyPath } from "../session/bootstrap.ts";
 import { boundTo } from "../session/clients.ts";
 import { warnOfLostConfiguration } from "../session/losses.ts";
 import { givenAuth, givenTrust, timeoutMsOf } from "../session/session.ts";
@@ -35,6 +35,7 @@ export default class BootstrapCommand extends ClusterCommand {
       helpValue: "FILE",
       summary: "License file.",
     }),
+    "license-key": licenseKeyFlag,
     reopen: Flags.boolean({
       exclusive: ["name", "description"],
       summary: "Allow another cluster to add an existing peer within one hour. Needs --accept-key or --accept-anybody.",
@@ -90,6 +91,7 @@ export default class BootstrapCommand extends ClusterCommand {
     const founded = await bootstrapHost({
       url,
       body: { license, name: flags.name, description: flags.description, ...acceptedBy(flags) },
+      licenseKeyPath: licenseKeyPath(flags["license-key"], licenseFile),
       trust: givenTrust(flags),
       auth: givenAuth(flags) ?? { type: "none" },
       timeoutMs: timeoutMsOf(flags, config),

@@ -29,6 +29,7 @@ export interface ApplyOptions {
   readonly access: Access;
   /** Needed to bootstrap a peer. */
   readonly license: License | undefined;
+  readonly licenseKeyPath?: string | undefined;
   readonly isPruning: boolean;
   readonly isIgnoringUnreachable: boolean;
 }
@@ -184,6 +185,7 @@ class PlanRunner {
     }
     const { reply, cluster } = await bootstrapHost({
       url: `https://${step.address}`,
+      licenseKeyPath: this.#options.licenseKeyPath,
       body: {
         license,
         name: step.peer,

@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
 import {
   ApiError,
   type Bootstrap,
@@ -6,12 +8,30 @@ import {
   fetchTlsFingerprint,
   type Trust,
 } from "@arctic/client";
+import { nobleCrypto } from "@arctic/core";
+import { signObject } from "@arctic/core/internal";
+import * as Flags from "@oclif/core/flags";
 import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
+import { readRootKey } from "../license/root-key.ts";
 import { openClient, pinned } from "./clients.ts";
 import { checkedEndpoint } from "./session.ts";
 
+export const licenseKeyFlag = Flags.string({
+  helpValue: "FILE",
+  summary:
+    "Key that signed the license, which permits the bootstrap of another host. Default: root.key beside the license.",
+});
+
+/** Returns the path that the flag gives, or else its default if that file exists. */
+export function licenseKeyPath(given: string | undefined, licenseFile: string): string | undefined {
+  const beside = join(dirname(licenseFile), "root.key");
+  return given ?? (existsSync(beside) ? beside : undefined);
+}
+
 export interface BootstrapRequest {
+  /** The key is read only if the agent asks for a permit. */
+  readonly licenseKeyPath: string | undefined;
   readonly url: string;
   readonly body: Bootstrap;
   /** How to verify the server. `undefined` trusts the certificate that it presents first. */
@@ -32,7 +52,13 @@ export async function bootstrapHost(request: BootstrapRequest): Promise<Bootstra
   const shown = endpoint.isTls ? await fetchTlsFingerprint(endpoint.text, request.timeoutMs) : undefined;
   const trust = request.trust ?? (shown === undefined ? undefined : pinned(shown));
   const client = openClient({ endpoints: [endpoint.text], auth: request.auth, timeoutMs: request.timeoutMs, trust });
-  const reply = await client.bootstrap(request.body);
+  const reply = await client.bootstrap(request.body).catch((error: unknown) => {
+    const needsPermit = error instanceof ApiError && Object(error.details).needs_permit === true;
+    if (!needsPermit || request.licenseKeyPath === undefined || shown === undefined) throw error;
+    const { secretKey } = readRootKey(request.licenseKeyPath);
+    const permit = signObject(nobleCrypto, "bootstrap", secretKey, { tls_fingerprint: shown });
+    return client.bootstrap({ ...request.body, permit });
+  });
   if (shown !== undefined && shown !== reply.tls_fingerprint) {
     throw new Failure(
       EXIT.authentication,

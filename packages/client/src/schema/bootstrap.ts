@@ -27,6 +27,11 @@ export const bootstrapSchema = z.strictObject({
   license: z.record(z.string(), z.unknown()),
   /** A root to accept from now on, in addition to the configured roots. Requires the recovery token. */
   license_root: licenseRoot.optional(),
+  /**
+   * The signature of the license's root on this agent's certificate, for the purpose `bootstrap`. A caller on another host needs
+   * it, or the recovery token.
+   */
+  permit: z.strictObject({ tls_fingerprint: tlsFingerprint, signature: z.string().max(128) }).optional(),
   name: name.optional(),
   description: description.optional(),
   ...takeoverFields,

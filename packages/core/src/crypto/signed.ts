@@ -16,7 +16,8 @@ export type Purpose =
   | "succession"
   | "hand-over"
   | "succession-question"
-  | "license-transfer";
+  | "license-transfer"
+  | "bootstrap";
 
 /**
  * `arctic/<purpose>/v1` 0x00 canonicalJson(object without its `signature`). Throws if the object has no canonical JSON.

@@ -11,15 +11,14 @@ export interface Privileges {
 
 /** Returns the effective security posture for one log line: what is open, and to whom. */
 export function postureOf(config: AgentConfig, port: number, roots: readonly LicenseRoot[], privileges: Privileges) {
-  const isLimited = roots.length > 0 && roots.every((root) => root.customer_id !== undefined);
   const hasCapabilities = privileges.capabilities !== undefined && !/^0*$/.test(privileges.capabilities);
   return {
     listens_on: `${config.apiHost ?? "every address"}, port ${port}`,
     tls: "1.3 only",
     plain_http: config.plainHttp ? "served to every host" : "served to this host only",
-    bootstrap: isLimited
-      ? "by anyone with a license from these roots"
-      : "from this host or with the recovery token; from elsewhere only under a root that is limited to its customer",
+    bootstrap: config.isBootstrapOpen
+      ? "by anyone with a license from a root that is limited to its customer"
+      : "from this host, with the recovery token, or with the key of a root that is limited to its customer",
     license_roots: roots.map(({ key_id, customer_id }) => `${key_id} for ${customer_id ?? "every customer"}`),
     peers_on_loopback: config.allowLoopbackPeers ? "dialled" : "never dialled",
     uid: privileges.uid,
@@ -27,6 +26,7 @@ export function postureOf(config: AgentConfig, port: number, roots: readonly Lic
     /** Settings that are more permissive than the defaults, and unnecessary privileges. */
     loosened: [
       ...(config.plainHttp ? ["API_PLAIN_HTTP"] : []),
+      ...(config.isBootstrapOpen ? ["ARCTIC_OPEN_BOOTSTRAP"] : []),
       ...(config.allowLoopbackPeers ? ["ALLOW_LOOPBACK_PEERS"] : []),
       ...(privileges.uid === 0 || hasCapabilities ? ["the agent has root or capabilities, and needs neither"] : []),
     ],

@@ -13,6 +13,8 @@ export interface AgentConfig {
   readonly apiHost: string | undefined;
   readonly stateDir: string;
   readonly licenseRootsPath: string | undefined;
+  /** Whether a license of a root that is limited to its customer is enough to bootstrap this host. Default: false. */
+  readonly isBootstrapOpen?: boolean;
   readonly dataplaneSocket: string;
   /** `host:port` to announce. If empty, the agent announces the addresses of the host's interfaces. */
   readonly advertise: readonly string[];
@@ -97,6 +99,14 @@ export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
     expected: "a path",
     appliesAt: "restart",
     read: (text) => ({ ok: true, value: text || undefined }),
+  },
+  isBootstrapOpen: {
+    name: "ARCTIC_OPEN_BOOTSTRAP",
+    fallback: "off",
+    text: "on: anybody who has the license may bootstrap this host",
+    expected: "on or off",
+    appliesAt: "restart",
+    read: readBoolean,
   },
   dataplaneSocket: {
     name: "ARCTIC_DATAPLANE_SOCKET",

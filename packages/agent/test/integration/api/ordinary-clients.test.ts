@@ -83,6 +83,15 @@ describe("the API with ordinary HTTP clients and proxies", () => {
     },
   );
 
+  it("tells the reasons of its readiness checks only on loopback, or with a token", async () => {
+    const local = { method: "GET", path: "/readyz" };
+    const remote = { ...local, headers: { "x-forwarded-for": "203.0.113.9" } };
+    const token = String((await postToken(JSON.stringify(tokenRequest()))).body.access_token);
+    const replies = await Promise.all([local, remote, { ...remote, token }].map((one) => sendRaw(lone.agent, one)));
+    expect(replies.map(({ body }) => JSON.stringify(body).includes('"reason"'))).toEqual([true, false, true]);
+    expect(replies[1]).toMatchObject({ status: 200, body: { status: "ready" } });
+  });
+
   it("reads a service as people write it, and stores it in canonical form", async () => {
     const other = await startTestAgent(lone.authority.rootsPath);
     const client = clientOf(lone.agent, made);

@@ -96,7 +96,7 @@ beforeAll(async () => {
     }),
     (index) => ({
       signInPort: 0,
-      signInHost: "127.0.0.1",
+      ...(index > 0 && { signInHost: "127.0.0.1" }),
       dataplaneSocket: join(folder, `${index}.sock`),
       ...(index === 0 ? { isSignInBehindProxy: true } : { signInCertificatePath: certificatePath }),
     }),

@@ -2,11 +2,13 @@ import { chmodSync, existsSync, readFileSync, renameSync, rmSync, statSync, syml
 import { join } from "node:path";
 import { createClient } from "@arctic/client";
 import { createId, rfc3339FromMs } from "@arctic/core";
+import { signObject } from "@arctic/core/internal";
 import { bootstrapped, clientOf, startTestAgent, type TestAgent, testConfig } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { crypto } from "@arctic/testkit/agents/records.ts";
 import { afterEach, describe, expect, it } from "vitest";
 import { createAgent } from "../../../src/index.ts";
+import { sendRaw } from "../../helpers/network/raw-request.ts";
 
 describe("the bootstrap of a host", () => {
   const cleanups: (() => Promise<void> | void)[] = [];
@@ -45,6 +47,23 @@ describe("the bootstrap of a host", () => {
     });
     expect(statSync(join(agent.config.stateDir, "peer.key")).mode & 0o777).toBe(0o600);
     expect(readFileSync(join(agent.config.stateDir, "arctic.sqlite")).includes(made.client_secret)).toBe(false);
+  });
+
+  it("from another host needs the root's permit for this host, unless the host is open", async () => {
+    const authority = authorityOf({ isLimited: true });
+    const license = authority.issue();
+    const statusAt = async (agent: TestAgent, permit?: object) => {
+      const body = JSON.stringify({ license, permit });
+      const headers = { "x-forwarded-for": "203.0.113.9" };
+      return (await sendRaw(agent, { method: "POST", path: "/v1/bootstrap", body, headers })).status;
+    };
+    const agent = await agentOf(authority);
+    const permitBy = ({ secretKey }: Authority, tls_fingerprint = agent.agent.status().tlsFingerprint ?? "") =>
+      signObject(crypto, "bootstrap", secretKey, { tls_fingerprint });
+    for (const permit of [undefined, permitBy(authorityOf()), permitBy(authority, "0".repeat(64))])
+      expect(await statusAt(agent, permit)).toBe(403);
+    expect(await statusAt(agent, permitBy(authority))).toBeLessThan(300);
+    expect(await statusAt(await agentOf(authority, { isBootstrapOpen: true }))).toBeLessThan(300);
   });
 
   it("refuses a license of a foreign root, one that was changed, and one that is long expired", async () => {

@@ -27,6 +27,7 @@ import { confirm } from "../../host/prompt.ts";
 import { readLicense } from "../../license/license-file.ts";
 import { reportResolvers } from "../../names/state.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
+import { licenseKeyFlag, licenseKeyPath } from "../../session/bootstrap.ts";
 import { say } from "../../view/output.ts";
 
 export default class ComposeApply extends ClusterCommand {
@@ -45,6 +46,7 @@ export default class ComposeApply extends ClusterCommand {
   static override args = fileArgs;
   static override flags = {
     file: fileFlag,
+    "license-key": licenseKeyFlag,
     "license-file": Flags.string({
       helpValue: "FILE",
       summary: "License to use instead of the one in the compose file.",
@@ -91,7 +93,9 @@ export default class ComposeApply extends ClusterCommand {
         "Add --save-config or --credentials-file FILE. Nothing was changed.",
       );
     }
-    const license = isBootstrapping ? readLicense(licensePath(compose, path, flags["license-file"])) : undefined;
+    const licenseFile = isBootstrapping ? licensePath(compose, path, flags["license-file"]) : undefined;
+    const license = licenseFile === undefined ? undefined : readLicense(licenseFile);
+    const keyPath = licenseFile && licenseKeyPath(flags["license-key"], licenseFile);
     if (isValidating) await checkLicense(prepared, license);
     if (!isEqual(plan) || plan.unreachable.length > 0) say(planText(plan));
     const pruned = plan.steps.filter((step) => step.type === "delete_service" && step.why !== "moved").length;
@@ -110,7 +114,7 @@ export default class ComposeApply extends ClusterCommand {
     this.saidEffects = effectLines(plan.access);
     if (isBootstrapping) access.store.requireWritable();
     if (prepared.hub !== undefined && !isEqual(plan)) await this.watchDeviceFiles(prepared.hub.client);
-    const applied = await applyPlan(prepared, { access, license, ...options });
+    const applied = await applyPlan(prepared, { access, license, licenseKeyPath: keyPath, ...options });
     if (prepared.hub !== undefined && plan.steps.some(isAccessStep)) {
       await warnOfOutdated(prepared.hub.client);
       warnOfProblems((await unlessForbidden(prepared.hub.client.allRules())) ?? []);

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, expect, test, vi } from "vitest";
 
@@ -121,4 +121,20 @@ test("a list adds all its devices or none, and a second run completes a lost fil
   writeFileSync(path, file.slice(0, file.indexOf("Address")));
   await imported(list, flags);
   expect(readFileSync(path, "utf8")).toBe(file);
+
+  await office.client.deleteDevice("dora");
+  rmSync(path);
+  expect((await imported(list, flags)).said).toContain("they were deleted: dora");
+  expect(await names()).not.toContain("dora");
+});
+
+test("a gateway that has got the clients from another gateway imports their server", async () => {
+  const { client, cluster, founder } = office;
+  await founder.ok("devices update anna-s-phone --peer peer-2 --yes");
+  const heir = cluster.at(2);
+  await expect.poll(async () => (await heir.client.getDevice("anna-s-phone")).peer_id).toBe(heir.made.peer_id);
+  const { public_key } = await client.getDevice("anna-s-phone");
+  const server = { private_key: key(1, "base64url"), port: 51_820 };
+  await expect(heir.client.putImportedServer({ ...server, preshared_keys: {} })).rejects.toThrow("under another key");
+  await heir.client.putImportedServer({ ...server, preshared_keys: { [public_key]: null } });
 });

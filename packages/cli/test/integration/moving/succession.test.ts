@@ -130,6 +130,8 @@ test("the license key replaces a revoked host, the command can be repeated, and 
   await agents.get("north")?.stop();
   const replace = `peers replace hq ${on("new")} --license-key ${at("hq.key")} --config ${at("new.yaml")} --yes`;
   const { peer_id } = await json(replace);
+  expect(await run(`peers list --url ${flagsOf("lyon").url}`)).toMatchObject({ code: 5 });
+  await json(`peers update hq --description edited --config ${at("new.yaml")}`);
   expect(await json(replace)).toMatchObject({ peer_id, done: [] });
   await agents.get("lyon")?.stop();
   // At another port, the successor cannot dial this member.

@@ -72,6 +72,7 @@ test.each([
   [FIRST, 2, "Add --client-secret-file"],
   [`${FIRST} --lasts 12`, 2, "not a duration"],
   [`${FIRST} --group sales=`, 2, "is empty"],
+  [`${FIRST} --group guests`, 2, "'guests=*' for every account"],
   [`${FIRST} --group hq=*`, 1, "has the name of the network hq"],
   [FIRST.replace("https://vpn", "http://vpn"), 2, "--page-url needs https://"],
   [FIRST.replace(ISSUER, `${ISSUER}/`), 1, "peer-1 cannot use the issuer"],
