@@ -1,4 +1,4 @@
-import { ApiError, type ClientAuth, fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/client";
+import { type ClientAuth, fetchTlsFingerprint, type Readiness, type Trust } from "@arctic/client";
 import { isAgent } from "@arctic/controlplane";
 import { messageOf } from "@arctic/core/internal/base";
 import * as Flags from "@oclif/core/flags";
@@ -180,10 +180,7 @@ async function ask(agent: Target, isReadiness: boolean, timeoutMs: number, accep
     const client = openClient({ endpoints: [endpoint], timeoutMs, trust });
     if (!isReadiness) return { context, endpoint, status: (await client.getLive()).status };
     const operator = agent.auth && openClient({ endpoints: [endpoint], timeoutMs, trust, auth: agent.auth });
-    const { status, checks } = await (operator ?? client).getReady().catch((error: unknown) => {
-      if (error instanceof ApiError && error.status === 401) return client.getReady();
-      throw error;
-    });
+    const { status, checks } = await (operator ?? client).getReady();
     return { context, endpoint, status, checks };
   } catch (error) {
     const failure = failureFromClient(error);

@@ -70,6 +70,6 @@ export default class Login extends ClusterCommand {
 function explainInvalid(error: unknown): never {
   if (!(error instanceof ApiError && error.code === "NOT_FOUND")) throw error;
   throw new Failure(EXIT.general, "TICKET_USED", `${error.message}.`, {
-    next: "Ask for a new one: arctic credentials invite --name NAME --role ROLE. If someone else may have used it, check arctic credentials list.",
+    next: "Ask for a new one: arctic credentials invite --name NAME --role operator. If someone else may have used it, check arctic credentials list.",
   });
 }

@@ -15,7 +15,7 @@ export function loginTicketFrom(text: string): Ticket {
     throw usageFailure("this ticket is for a host.", "On that host, run: arctic join TICKET");
   throw usageFailure(
     `this is not a ticket: tickets begin with ${LOGIN_PREFIX}1:`,
-    "Ask for one: arctic credentials invite --name NAME --role ROLE",
+    "Ask for one: arctic credentials invite --name NAME --role operator",
   );
 }
 

@@ -177,7 +177,7 @@ function literalsOf(values: object): Values {
 function readCombinedValues(id: string, flags: Values, args: Values): void {
   if (id.startsWith("access:") && id !== "access:matrix") ruleFieldsFrom(flags);
   if (id.startsWith("devices:")) deviceFieldsFrom({ ...flags, peer: undefined }, []);
-  if (id.startsWith("credentials:")) scopesFrom(flags);
+  if (id.startsWith("credentials:") && flags.scopes !== undefined) scopesFrom(flags);
   if (id.startsWith("license:") && flags.expires !== undefined) expiryFrom(flags.expires, Date.now());
   if (id === "trace" && args.address !== undefined) targetFrom(args, flags.protocol);
   if (flags["dest-cidr"] !== undefined)

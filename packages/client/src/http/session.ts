@@ -116,9 +116,12 @@ export class HttpSession {
     );
   }
 
-  /** Returns the readiness checks, even if the peer is not ready (503). */
+  /** Returns the readiness checks, even if the peer is not ready (503). A caller that the peer refuses gets no reasons. */
   async readiness(extra: CallHeaders) {
-    const { status, text, endpoint } = await this.#attempt(OPERATIONS.getReady, {}, extra);
+    const { getReady } = OPERATIONS;
+    const signed = await this.#attempt(getReady, {}, extra);
+    const isRefused = signed.status === 401 && extra.peer === undefined;
+    const { status, text, endpoint } = isRefused ? await this.#send("GET", getReady.path, {}, undefined) : signed;
     if (status !== 200 && status !== 503) throw problemOf(endpoint, status, text);
     const parsed = OPERATIONS.getReady.reply.safeParse(jsonOf(endpoint, text));
     if (parsed.success) return parsed.data;

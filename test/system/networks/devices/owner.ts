@@ -30,7 +30,7 @@ const ADDRESS = "10.213.2.10";
 export async function ownerAt(sites: Sites, cluster: Cluster, gateway: Gateway): Promise<Owner> {
   const person = callsTo(sites.start(gateway, process.execPath, "--conditions=arctic-source", PERSON, PAGE_URL));
   const client = `--issuer ${await person("issuer")} --client-id ${PUBLIC_CLIENT_ID} --public-client`;
-  const terms = `--group ${STAFF} --range ${RANGE} --lasts 60s`;
+  const terms = `--group ${STAFF}=* --range ${RANGE} --lasts 60s`;
   await cluster.arctic(`sign-in setup ${client} --peer ${gateway} --page-url ${PAGE_URL} ${terms}`);
   const phoneName = await person<string>("deviceName", "phone");
   let lockout: Lockout = "deleted";

@@ -136,6 +136,8 @@ describe("the set-up", () => {
     await gateway.client.putRule("staff", { from: ["staff"], to: ["office"] });
     await pageIsOpen();
     expect((await other.client.getSignInGateway()).port).toBeUndefined();
+    const { port } = await gateway.client.getSignInGateway();
+    await expect(fetch(`http://127.0.0.2:${port}/`)).rejects.toMatchObject({ cause: { code: "ECONNREFUSED" } });
     for (const path of ["/v1/health", "v1/peers", "dashboard/"]) expect((await visitor().fetch(path)).status).toBe(404);
     expect((await visitor().fetch(PAGE_URL)).headers.get("location")).toBe(`${PAGE_URL}/`);
   });

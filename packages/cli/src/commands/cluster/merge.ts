@@ -140,7 +140,7 @@ function planText({
           `The hosts of ${younger.name} move to the license of ${older.name}. Their old license key and backups can then no longer be used for recovery.`,
         ]
       : []),
-    `The credentials, open tickets and history of ${younger.name} end. Invite its operators again: arctic credentials invite --name NAME --role ROLE`,
+    `The credentials, open tickets and history of ${younger.name} end. Invite its operators again: arctic credentials invite --name NAME --role operator`,
   ];
   const lines = [
     `The older cluster stays: ${older.name} (${older.id}). It gets from ${younger.name} (${younger.id}):`,

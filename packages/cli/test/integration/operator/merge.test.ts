@@ -147,6 +147,7 @@ test("the clusters need one license with enough seats", async () => {
 test("an interrupted merge continues, and respects what was removed in between", async () => {
   const { north, oldId, ok, run, json } = await startBoth(3);
   await ok("access allow --name extra --from ben --to lab");
+  await ok("access allow --name closed --from ben --to lab --ports ssh");
   const { changes, hosts } = await json(`cluster merge ${oldId} --dry-run`);
   const [first, ...rest] = hosts.map(({ peer_id }: { peer_id: string }) => peer_id);
   const merging = office.clientFor("cluster merge");
@@ -159,6 +160,9 @@ test("an interrupted merge continues, and respects what was removed in between",
   await ok("access delete extra --yes");
   expect((await run(`cluster merge ${oldId} --yes`)).stderr).toContain("has deleted the rule extra");
   await office.client.deleteRule("extra");
+  await office.client.deleteRule("closed");
+  expect((await run(`cluster merge ${oldId} --yes`)).stderr).toContain("has deleted the rule closed");
+  await ok("access delete closed --yes");
   const outcome = await json(`cluster merge ${oldId} --yes`);
   expect([outcome.changes.length, outcome.hosts.length]).toEqual([0, 2]);
   await expectMerged(north, oldId);
