@@ -200,7 +200,7 @@ export const ROWS: { readonly [F in Field]: Row<AgentConfig[F]> } = {
   signInHost: {
     name: "ARCTIC_SIGN_IN_HOST",
     fallback: "",
-    text: "address on which the sign-in page listens; if empty, all, or 127.0.0.1 behind a proxy",
+    text: "address of the sign-in page; all, or loopback behind a proxy",
     expected: "an address",
     appliesAt: "restart",
     read: readOptionalHost,
