@@ -63,7 +63,7 @@ const TYPE_BY_FORMAT = { json: "application/json", event_stream: "text/event-str
 /** Streams are not relayed, and only writes take an idempotency key. */
 function headersOf({ format, effect, access, condition }: Operation): object[] {
   const names = [
-    ...(format === "json" && access !== "own_rule" ? ["PeerToAnswer"] : []),
+    ...(format === "json" && (access !== "own_rule" || effect === "read") ? ["PeerToAnswer"] : []),
     ...(effect === "write" && access !== "own_rule" ? ["IdempotencyKey"] : []),
     ...(condition === undefined ? [] : [condition]),
   ];

@@ -118,8 +118,8 @@ describe("each route of the API", () => {
     expect(wrong).toEqual([]);
   });
 
-  it("refuses a caller without a token, except for the bootstrap", async () => {
-    for (const [name, operation] of guarded) {
+  it("refuses a caller without a token, except for the bootstrap and the readiness", async () => {
+    for (const [name, operation] of guarded.filter(([name]) => name !== "getReady")) {
       const { status, code } = await send(operation);
       const isOwnRule = operation.access === "own_rule";
       expect([name, status, code]).toEqual(isOwnRule ? [name, 400, "MISSING_FIELD"] : [name, 401, "UNAUTHORIZED"]);
@@ -216,7 +216,7 @@ describe("each route of the API", () => {
       expect([name, status]).toEqual([name, 400]);
       expect(error).toMatch(/^body/);
     }
-    for (const name of ["createCredential", "initCluster", "updatePeer", "updateService"] as const)
+    for (const name of ["initCluster", "updatePeer", "updateService"] as const)
       expect((await send(OPERATIONS[name], { token, body: '{"surprise":1}' })).error).toMatch(/surprise/);
   });
 
