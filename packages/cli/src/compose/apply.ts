@@ -29,6 +29,7 @@ export interface ApplyOptions {
   readonly access: Access;
   /** Needed to bootstrap a peer. */
   readonly license: License | undefined;
+  readonly licenseKeyPath?: string | undefined;
   readonly isPruning: boolean;
   readonly isIgnoringUnreachable: boolean;
   /** The ids of the changes that the plan may undo. */
@@ -187,6 +188,7 @@ class PlanRunner {
     }
     const { reply, cluster } = await bootstrapHost({
       url: `https://${step.address}`,
+      licenseKeyPath: this.#options.licenseKeyPath,
       body: {
         license,
         name: step.peer,
