@@ -56,7 +56,7 @@ export function operatorOf(cluster: Cluster, tunnels: Tunnels, folder: string, o
     );
     writeFileSync(`${folder}/cluster.yaml`, stringify({ ...parse(stdout), access }));
     const preview = await previewOf(`compose diff ${folder}/cluster.yaml --prune`);
-    await cluster.arctic(`compose apply ${folder}/cluster.yaml --prune --yes`);
+    await cluster.arctic(`compose apply ${folder}/cluster.yaml --prune --yes --undo all`);
     return preview;
   };
 

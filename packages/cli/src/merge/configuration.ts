@@ -107,7 +107,6 @@ export function carriedConfiguration(
       ...revokedDevices(older, younger),
       ...revokedDevices(younger, older),
       ...deletedSinceCarried(older, younger),
-      ...deletedAfterMerge(older, younger, added),
     ],
   };
 }
@@ -228,15 +227,6 @@ function revokedDevices(side: Side, other: Side): string[] {
   return side.devices
     .filter(({ public_key }) => revoked.has(public_key))
     .map(({ name }) => `${other.name} has revoked the key of the device ${name}: delete the device in ${side.name}`);
-}
-
-/** Finds the items that an interrupted merge has carried over, and that the older cluster has deleted since. */
-function deletedAfterMerge(older: Side, younger: Side, added: State): string[] {
-  const deleted = new Set(older.facts.deleted_after_merge);
-  return added.subjects
-    .filter(({ type, settings }) => deleted.has(`${type}:${settings.name}`))
-    .map(({ type, settings }) => `${type} ${settings.name}`)
-    .map((item) => `${older.name} has deleted the ${item} since it was carried over: delete it in ${younger.name} too`);
 }
 
 /** Finds the items that an interrupted merge has carried over, and that the younger cluster has deleted since. */

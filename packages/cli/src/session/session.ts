@@ -92,7 +92,10 @@ function restoredHostOf(
 ): { readonly url: string; readonly tlsFingerprint: string; readonly auth: ClientAuth } | undefined {
   const isElsewhere = flags.url !== undefined && flags["recovery-token-file"] === undefined;
   const access = isElsewhere ? undefined : localAccess(flags);
-  if (access?.isRestored !== true || !fingerprintsOf(cluster).includes(access.tlsFingerprint)) return undefined;
+  if (access?.isRestored !== true) return undefined;
+  // The configuration may lack this host, so the token's file also says that the operator means it.
+  const isMeant = flags["recovery-token-file"] !== undefined || fingerprintsOf(cluster).includes(access.tlsFingerprint);
+  if (!isMeant) return undefined;
   if (givenAuth({ ...flags, "recovery-token-file": undefined }) !== undefined) return undefined;
   const { client_id: clientId, client_secret: clientSecret } = cluster;
   return { ...access, auth: { type: "credentials", clientId, clientSecret, recoveryToken: access.token } };

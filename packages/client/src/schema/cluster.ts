@@ -301,8 +301,6 @@ const mergeFactsSchema = z.object({
   deleted: z.array(z.string()),
   /** The items whose present version was written by a merge, in the same form. */
   carried: z.array(z.string()),
-  /** The deleted items that a merge had written, in the same form. */
-  deleted_after_merge: z.array(z.string()).optional(),
   /** Whether an operator that the license names has signed anything. Its records count in every cluster with that license. */
   has_license_decisions: z.boolean(),
   /** The root that has signed the cluster's license. */

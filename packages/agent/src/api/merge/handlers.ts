@@ -102,22 +102,16 @@ function factsOf({ policy, node }: LocalPeer): Omit<MergeFacts, "license_root"> 
   const subjects = new Set(node.registry.live("policy").map(({ id }) => policySubjectOf(id)));
   const items = [...subjects].filter((subject) => /^(network|device|failover|rule|server|domain):[^:]+$/.test(subject));
   const isDeleted = (subject: string) => policy.recordOf(subject)?.body.deleted === true;
-  const isOfMerge = (record: object | undefined) =>
-    batchFrom((record as { readonly batch?: unknown } | undefined)?.batch)?.command === "cluster merge";
-  const merged = new Set(
-    node.registry
-      .live("policy")
-      .filter(isOfMerge)
-      .map(({ id }) => policySubjectOf(id)),
-  );
+  const isOfMerge = (subject: string) =>
+    batchFrom((policy.recordOf(subject) as { readonly batch?: unknown } | undefined)?.batch)?.command ===
+    "cluster merge";
   const files = policy.devices.map((device) => [device.name, issuedFileOf(policy, device)]);
   const { operator, former_operators = [] } = withKept(node.cluster.license, node.cluster.keptLicenses);
   const licensed = new Set<string | undefined>([operator, ...former_operators].map((one) => one?.client_id));
   return {
     issued_files: Object.fromEntries(files.filter(([, file]) => file !== undefined)),
     deleted: items.filter(isDeleted),
-    carried: items.filter((subject) => !isDeleted(subject) && isOfMerge(policy.recordOf(subject))),
-    deleted_after_merge: items.filter((subject) => isDeleted(subject) && merged.has(subject)),
+    carried: items.filter((subject) => !isDeleted(subject) && isOfMerge(subject)),
     has_license_decisions: [...node.registry.all()].some(({ owner }) => licensed.has(owner)),
   };
 }

@@ -161,7 +161,7 @@ test("an interrupted merge continues, and respects what was removed in between",
   expect((await run(`cluster merge ${oldId} --yes`)).stderr).toContain("has deleted the rule extra");
   await office.client.deleteRule("extra");
   await office.client.deleteRule("closed");
-  expect((await run(`cluster merge ${oldId} --yes`)).stderr).toContain("has deleted the rule closed");
+  expect((await run(`cluster merge ${oldId} --yes`)).stderr).toMatch(/this undoes .*: deleted rule closed/);
   await ok("access delete closed --yes");
   const outcome = await json(`cluster merge ${oldId} --yes`);
   expect([outcome.changes.length, outcome.hosts.length]).toEqual([0, 2]);

@@ -1,7 +1,7 @@
 /** What somebody has closed stays closed. The tests share one cluster. */
 import { randomBytes } from "node:crypto";
 import { rmSync, writeFileSync } from "node:fs";
-import { inputOfDevice, inputOfRule } from "@arctic/client";
+import { inputOfDevice, inputOfRule, type Rule } from "@arctic/client";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
@@ -19,7 +19,8 @@ const refusal = async (line: string) => {
   expect(code, line).toBe(1);
   return stderr;
 };
-const addition = (name: string) => `devices add ${name} --peer peer-0 --public-key ${randomBytes(32).toString("base64")}`;
+const addition = (name: string) =>
+  `devices add ${name} --peer peer-0 --public-key ${randomBytes(32).toString("base64")}`;
 const deviceNames = async () => (await office.client.allDevices()).map(({ name }) => name);
 
 function applying(file: object): string {
@@ -32,7 +33,7 @@ test("a program reopens nothing, neither by an old value nor by an omitted field
   await ok("access allow --name work --from staff --to hq --ports http,ssh");
   const { client } = office;
   const device = inputOfDevice(await client.getDevice("visitor"));
-  const rule = inputOfRule((await client.allRules())[0]);
+  const rule = inputOfRule((await client.allRules())[0] as Rule);
   await expect(client.putDevice("visitor", { ...device, expires_at: undefined })).rejects.toThrow("field expires_at");
   await expect(client.putRule("work", { ...rule, ports: undefined })).rejects.toThrow("field ports");
   await client.putDevice("visitor", { ...device, expires_at: "never" });
@@ -62,14 +63,18 @@ test("a deleted device's rule passes to no device, network or group, unless it i
   await ok(addition("anna"));
   await ok("access allow --name books --from anna --to hq");
   await ok("devices delete anna --yes");
-  for (const line of [addition("anna"), `${addition("ben")} --group anna`, "networks add 10.9.0.0/24 --name anna --peer peer-1"])
+  for (const line of [
+    addition("anna"),
+    `${addition("ben")} --group anna`,
+    "networks add 10.9.0.0/24 --name anna --peer peer-1",
+  ])
     expect(await refusal(line)).toContain("would inherit the rule books");
   await ok(`${addition("anna")} --reinstate`);
 });
 
 test("a rollback needs the id of a colleague's change, and follows a device through a new key and a new name", async () => {
   await ok("access allow --name wrong --from anna --to hq --ports telnet");
-  const [{ id }] = (await office.client.getHistory({ limit: 1 })).changes;
+  const id = (await office.client.getHistory({ limit: 1 })).changes[0]?.id;
   await bob.ok(`devices update anna --new-key --out ${office.at("anna.conf")}`);
   await bob.ok("devices update anna --name dora");
   const { public_key } = await office.client.getDevice("dora");
