@@ -28,6 +28,7 @@ export function loneNode(terms: Partial<LicenseTerms> = {}) {
     ownBody: () => ({ api_access: "full" }),
     clock: systemClock,
     policy: { access: { networks: [] } },
+    restoreHold: { answer: () => undefined, settled: async () => undefined },
     hasNoticed: () => false,
     otherAgents: () => [],
     peerRecord: () => undefined,

@@ -51,7 +51,7 @@ test("a file with an internal peer and kcp applies, and so does the largest serv
   const fitting = Number(/(\d+) of its 256 routes fit/.exec(tooLarge.stderr)?.[1]);
   expect((await runArctic(["compose", "validate", saveCompose(fitting + 1)], environment())).code).toBe(3);
   await ok("service", "delete", "back", "--yes");
-  await ok("compose", "apply", saveCompose(fitting));
+  await ok("compose", "apply", saveCompose(fitting), "--undo", "all");
   expect((await json("service", "get", "BACK")).routes).toHaveLength(fitting);
 
   await ok("compose", "export", "--file", at("export.yaml"));
@@ -88,7 +88,7 @@ test("the parent link of an interface is set, exported and removed, by flags and
   expect(await json("service", "create", ...flags, "eth0.10")).toMatchObject({ interface_parent: "eth0.10" });
   await ok("compose", "export", "--file", at("parent.yaml"));
   expect(await json("service", "update", "own", "--interface-parent", "")).not.toHaveProperty("interface_parent");
-  await ok("compose", "apply", at("parent.yaml"));
+  await ok("compose", "apply", at("parent.yaml"), "--undo", "all");
   expect(await json("service", "get", "own")).toMatchObject({ interface_parent: "eth0.10" });
   writeFileSync(at("parent.yaml"), readFileSync(at("parent.yaml"), "utf8").replace("parent: eth0.10", ""));
   await ok("compose", "apply", at("parent.yaml"));

@@ -123,7 +123,7 @@ describe("three real agents on loopback", () => {
   });
 
   test("--prune deletes services that are not in the file, after a confirmation", async () => {
-    await ok("compose", "apply", "-f", at("cluster.yaml"));
+    await ok("compose", "apply", "-f", at("cluster.yaml"), "--no-prune");
     expect((await arctic("compose", "apply", "-f", at("cluster.yaml"), "--prune")).code).toBe(2);
     expect((await json("services", "list")).services).toHaveLength(3);
     await ok("compose", "apply", "-f", at("cluster.yaml"), "--prune", "--yes");

@@ -77,7 +77,7 @@ export function* inheritedNames(
       );
       if (rule === undefined) continue;
       const device = vacant.get(name);
-      const message = `${own} would inherit the rule ${rule.name} from the deleted device ${device}: choose another name, or first change or delete that rule. To replace the deleted device, use arctic devices add ${device} --reinstate (in the API: reinstate)`;
+      const message = `${own} would inherit the rule ${rule.name} from the deleted device ${device}: choose another name, or first change or delete that rule. To replace the deleted device, use arctic devices add ${device} --peer GATEWAY --reinstate (in the API: reinstate)`;
       yield { edit, code: "CONFLICT", message };
     }
   }

@@ -16,6 +16,11 @@ export interface Clock {
 /** The longest delay that Node's timers support. A timer with a longer delay fires at once. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
 
+/** Unlike the timers of a clock, this keeps the process alive. It is for commands that run without an agent. */
+export function pause(delayMs: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, delayMs));
+}
+
 export const systemClock: Clock = {
   now: () => Date.now(),
   elapsedMs: () => performance.now(),

@@ -6,6 +6,7 @@
  */
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { systemClock } from "../../base/host/clock.ts";
 import { renameFile, syncDirectory } from "../../base/host/secret-file.ts";
 import { lockFor } from "../store/database-file.ts";
 import { databasePath } from "./agent-files.ts";
@@ -61,7 +62,7 @@ function moveOldFilesAside(stateDir: string): void {
   if (movableIn(stateDir).length === 0 && !existsSync(outgoing)) return;
   mkdirSync(outgoing, { recursive: true, mode: 0o700 });
   moveFiles(stateDir, outgoing);
-  const day = new Date().toISOString().slice(0, 10);
+  const day = new Date(systemClock.now()).toISOString().slice(0, 10);
   renameFile(outgoing, mkdtempSync(join(replacedPath(stateDir), `${day}-`)));
 }
 

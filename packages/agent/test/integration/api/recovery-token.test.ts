@@ -44,7 +44,12 @@ it("cannot sign decisions", async () => {
   for (const [method, path, decision] of attempts)
     for (const signed of [undefined, Buffer.from(JSON.stringify(decision)).toString("base64url")]) {
       const headers = { "x-arctic-recovery": token, ...(signed === undefined ? {} : { "x-arctic-decision": signed }) };
-      const { status, code } = await sendRaw(agent, { method, path, headers });
+      const { status, code } = await sendRaw(agent, {
+        method,
+        path,
+        headers,
+        ...(method === "POST" && { body: '{"scopes":["admin"]}' }),
+      });
       codes.push(`${status} ${code}`);
     }
   expect(codes).toEqual(attempts.flatMap(() => ["422 SIGNATURE_NEEDED", "403 FORBIDDEN"]));

@@ -248,7 +248,7 @@ describe("an honest member that is given a token for an hour", () => {
         signature,
       );
       // Only the agent that received the secret can sign decisions.
-      const create = { method: "POST", path: "/v1/credentials", token };
+      const create = { method: "POST", path: "/v1/credentials", token, body: '{"scopes":["admin"]}' };
       expect(await sendRaw(a.agent, create)).toMatchObject({ status: 201, body: { created_by: a.made.client_id } });
       expect(await sendRaw(b.agent, create)).toMatchObject(signature);
     } finally {

@@ -120,6 +120,6 @@ test("a compose file has the exceptions, and marks each edit that weakens one", 
   writeFileSync(file, text.replace(/(name: ben\b.*?)visitors/s, "$1others").replace(/^/, "groups: visitors\n"));
   expect((await office.founder.run(`compose diff ${file}`)).stdout).toMatch(/update device ben.*grants access/);
   writeFileSync(file, text.replace(/ +except:[^:]*accounting[^:]*\/25\]?\n/, ""));
-  expect(await said(`compose apply ${file} --yes`)).toMatch(/update rule most.*grants access/);
+  expect(await said(`compose apply ${file} --yes --undo all`)).toMatch(/update rule most.*grants access/);
   expect([await exceptOf("most"), await exceptOf("work")]).toEqual([undefined, ["sud", "visitors", "carol"]]);
 });

@@ -54,7 +54,7 @@ const SECTIONS = ["server", "networks", "device_defaults", "failovers", "devices
 test.each(SECTIONS)("an empty section %s lists nothing, also after formatting", (section) => {
   for (const empty of ["", " ~", " null", " # none yet", "\n  # - { name: phone }", "\r"]) {
     const text = `${PEERS}${section}:${empty}\n`;
-    const expected = parseCompose(section === "services" ? `${PEERS}services: []` : PEERS, "f");
+    const expected = parseCompose(/^(server|device_defaults)$/.test(section) ? PEERS : `${PEERS}${section}: []`, "f");
     expect(parseCompose(text, "f")).toEqual(expected);
     expect(parseCompose(formatCompose(text, "f"), "f")).toEqual(expected);
   }
