@@ -52,14 +52,6 @@ export { type Failover, failoverOf } from "./access/failover/failover.ts";
 export { type KeyTransfer, openDeviceKey, sealDeviceKey } from "./access/failover/sealed-key.ts";
 export { SESSION_CLAIMS, SessionClaims } from "./access/failover/session-claims.ts";
 export {
-  type Followed,
-  followConnection,
-  type Hop,
-  type HopLeg,
-  type HopVerdict,
-  type Topology,
-} from "./access/follow.ts";
-export {
   faultsOf,
   type Gateway,
   type GatewayRecords,
@@ -85,7 +77,6 @@ export {
 } from "./access/names.ts";
 export { isMappable, isOwnAddress, type Network } from "./access/networks.ts";
 export { faultsOfRule, obstacleTexts } from "./access/obstacles.ts";
-export { ownSourceOf } from "./access/own-source.ts";
 export { type Authored, Policy, type PolicySource } from "./access/policy.ts";
 export { readAddressOrName, readDomain, readName, readPortList, readPorts, readSelector } from "./access/readers.ts";
 export { type Rule, withNames } from "./access/rules.ts";
@@ -98,6 +89,9 @@ export {
 export type { EnrolledDevice, Person } from "./access/sign-in/enrolments.ts";
 export { type GatewayAddress, hostsIn, partsOf, type Selection, type Site } from "./access/sites.ts";
 export { ALL, type Approval, MOST } from "./access/values.ts";
+export { followConnection } from "./access/verdicts/follow.ts";
+export { ownSourceOf } from "./access/verdicts/own-source.ts";
+export type { Followed, Hop, HopLeg, HopVerdict, Topology } from "./access/verdicts/topology.ts";
 export { type Basis, basisOf, type RemovalVector, versionIdOf } from "./access/versions/basis.ts";
 export { keyTarget, type RemovalSubject, removalSubject } from "./access/versions/removals.ts";
 export {

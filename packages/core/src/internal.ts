@@ -7,9 +7,10 @@ export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns-r
 export { escapesException } from "./access/exceptions.ts";
 export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export { hostSelectedBy, selectorOfFormer, selectorOfPeer } from "./access/gateway-selectors.ts";
-export { ownAddressesIn } from "./access/gateways.ts";
+export { connectedLans, ownAddressesIn } from "./access/gateways.ts";
 export type { HostPorts } from "./access/grants.ts";
 export { ignoresExceptions, LEVEL_FIELDS } from "./access/level.ts";
+export { networksHiddenAt } from "./access/obstacles.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
 export { endOfRule, mapSelectors, markedServer, type Selectors, selectorsOf, serverMarkedBy } from "./access/rules.ts";
 export {

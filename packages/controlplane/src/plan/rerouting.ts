@@ -3,7 +3,7 @@
 import type { ChangeEffects } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import type { Access, Gateway, Gateways, ResolvedRule, Site } from "@arctic/core/access";
-import { contains, gatewaySelector, isOwnAddress, overlaps } from "@arctic/core/access";
+import { contains, gatewaySelector, isCarried, isOwnAddress, overlaps } from "@arctic/core/access";
 import { formatAddress, parseCidr } from "@arctic/core/cidr";
 import { NOT_PUBLIC, ownAddressesIn } from "@arctic/core/internal";
 import { dnsNameOf } from "../names/selectors.ts";
@@ -35,7 +35,34 @@ export function reroutedBetween(before: Access, after: Access, gateways: Gateway
     ...[...byNetwork].flatMap(([network, some]) => lostLogins(network, some, after, gateways)),
     ...ended.flatMap((one) => returnedRoute(one, gateways) ?? []),
     ...routerNotes(before, after, gateways),
+    ...openUplinks(after, gateways).filter(
+      ({ text }) => !openUplinks(before, gateways).some((one) => one.text === text),
+    ),
   ];
+}
+
+/** Reports the LANs that a rule sends to the internet, although one of their gateways is the internet's own. */
+function openUplinks({ rules }: Access, gateways: Gateways): Rerouted[] {
+  const notes = rules.flatMap(({ from, to }) =>
+    to
+      .flatMap(({ networks: [first] }) => (first?.isInternet ? first : []))
+      .flatMap((internet) =>
+        from
+          .flatMap(({ networks }) => networks)
+          .filter((lan) => lan.device === undefined && isCarried(lan, internet))
+          .flatMap((lan) =>
+            lan.peer_ids.filter((peer) => internet.peer_ids.includes(peer)).map((peer) => ({ lan, peer })),
+          ),
+      ),
+  );
+  return [...new Map(notes.map((one) => [`${one.lan.name} ${one.peer}`, one])).values()].map(({ lan, peer }) => {
+    const gateway = gateways(peer).name;
+    return {
+      gateway,
+      is_cut: false,
+      text: `the clients of ${lan.name} that use ${gateway} keep its uplink, unfiltered`,
+    };
+  });
 }
 
 /** Each gateway of a network or a device captures all other networks. */

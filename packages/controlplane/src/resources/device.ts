@@ -11,7 +11,7 @@ import {
   overlaps,
 } from "@arctic/core/access";
 import { type Cidr, parseCidr } from "@arctic/core/cidr";
-import { POLICY_FIELDS } from "@arctic/core/internal";
+import { connectedLans, POLICY_FIELDS } from "@arctic/core/internal";
 import { type Draft, deviceRangeOf, type EditRefusal, itemsAfter, untouched } from "./draft.ts";
 import { covers, hasNewItem, type Resource } from "./resource.ts";
 
@@ -34,7 +34,7 @@ export function* deviceRefusals(draft: Draft, access: Access): Generator<EditRef
   const others = untouched(draft.present.devices, draft.devices);
   const byAddress = new Map(others.map((device) => [device.address, device]));
   const byKey = new Map(others.map((device) => [device.public_key, device]));
-  const conflictOf = (device: Device): string | undefined => {
+  const conflictOf = (device: Device, before: Device | undefined): string | undefined => {
     const twin = byAddress.get(device.address) ?? byKey.get(device.public_key);
     if (twin !== undefined)
       return `has the ${twin.address === device.address ? "address" : "key"} of ${twin.name}: each needs its own`;
@@ -43,6 +43,13 @@ export function* deviceRefusals(draft: Draft, access: Access): Generator<EditRef
       return `has a network that overlaps ${rangeText}, the device range`;
     if (lans.some((lan) => contains(lan, parseCidr(`${device.address}/32`) as Cidr)))
       return "has an address inside its own network: leave the address out";
+    const gateway = draft.gateways?.(device.peer_id);
+    const isNew = (text: string) => before?.peer_id !== device.peer_id || !lansBehind(before).includes(text);
+    const taken = lansBehind(device).find(
+      (text) => isNew(text) && gateway && connectedLans(gateway).some((lan) => contains(parseCidr(text) as Cidr, lan)),
+    );
+    if (taken !== undefined)
+      return `has the network ${taken}, which would cut ${gateway?.name} off from a LAN of its own: renumber one of the two`;
     const own = networksOfDevice(device);
     if (own.some(({ name }) => networkNames.has(name))) return "has the name of a network: choose another one";
     const holder = own.map(({ name }) => renamed.get(name)).find(Boolean);
@@ -53,7 +60,7 @@ export function* deviceRefusals(draft: Draft, access: Access): Generator<EditRef
   for (const edit of draft.devices) {
     const { after } = edit;
     if (after === undefined) continue;
-    const conflict = conflictOf(after);
+    const conflict = conflictOf(after, edit.before);
     if (conflict !== undefined) yield { edit, code: "CONFLICT", message: `the device ${after.name} ${conflict}` };
     byAddress.set(after.address, after);
     byKey.set(after.public_key, after);

@@ -1,6 +1,14 @@
 /** Applies networks and rules to a cluster's actual gateways, with their addresses and faults. */
 
-import { formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "../encoding/cidr.ts";
+import {
+  type Cidr,
+  formatAddress,
+  type IpAddress,
+  isInCidr,
+  networkOf,
+  parseAnyAddress,
+  parseCidr,
+} from "../encoding/cidr.ts";
 import { type FactsOf, type Fault, fault, faultText, knownFaultText } from "../faults/fault.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
@@ -133,6 +141,13 @@ function refusalFrom(gateway: string, { cidr, reason, code = "", facts }: Gatewa
   const typed = { code: "network_refused", facts: { ...facts, cause, gateway, cidr } };
   if (facts !== undefined && knownFaultText(typed) !== undefined) return typed;
   return fault("network_refused", { cause: "gateway_refuses", gateway, cidr, reason });
+}
+
+/** Returns the subnets of the gateway's reported interfaces, except its uplinks. */
+export function connectedLans({ links }: Gateway): Cidr[] {
+  return links
+    .flatMap(({ is_uplink, addresses }) => (is_uplink === false ? addresses : []))
+    .flatMap((text) => networkOf(text) ?? []);
 }
 
 /** Returns a gateway's own addresses in a network, sorted and without the network's mapping. */

@@ -1,9 +1,10 @@
 /** Finds the faults that keep a valid rule from taking effect, and suggests remedies. */
 
-import { type Cidr, parseCidr } from "../encoding/cidr.ts";
+import { type Cidr, formatCidr, parseCidr } from "../encoding/cidr.ts";
 import { type Fault, fault, faultKey, faultText } from "../faults/fault.ts";
+import type { PeerId } from "../identity/id.ts";
 import { type Access, isCarried, type ResolvedRule } from "./access.ts";
-import { type Gateways, whyNotCarried } from "./gateways.ts";
+import { connectedLans, type Gateways, whyNotCarried } from "./gateways.ts";
 import { ipv6Bypasses } from "./internet-ipv6.ts";
 import { contains, overlaps } from "./match.ts";
 import { atItsSite } from "./matches-at-gateway.ts";
@@ -33,6 +34,7 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
     ...awaitedGateways(rule, access),
     ...closedGateways(given, rule, access, gateways),
     ...hiddenTargets(rule, clients, access),
+    ...connectedTargets(clients, new Set(servers), access, gateways),
     ...ipv6Bypasses(rule, gateways),
   ];
   return [...new Map(faults.map((one) => [faultKey(one), one])).values()];
@@ -80,6 +82,36 @@ function hiddenTargets(rule: ResolvedRule, clients: readonly Site[], access: Acc
     );
     if (client === undefined || !isNamed) return [];
     return fault("rule_target_hidden", { from: client.name, to: target.name, cidr: lan.cidr });
+  });
+}
+
+/** Reports targets whose addresses are those of an interface at the clients' gateway. Their traffic leaves there. */
+function connectedTargets(
+  clients: readonly Site[],
+  servers: ReadonlySet<Site>,
+  access: Access,
+  gateways: Gateways,
+): Fault[] {
+  const clientByGateway = new Map(clients.flatMap((client) => client.peer_ids.map((peer) => [peer, client] as const)));
+  return [...clientByGateway].flatMap(([peer, client]) =>
+    networksHiddenAt(peer, access, gateways)
+      .filter((target) => servers.has(target))
+      .map(({ name, addresses }) =>
+        fault("rule_target_hidden", { from: client.name, to: name, cidr: formatCidr(addresses) }),
+      ),
+  );
+}
+
+/** Returns the networks of other gateways that have the same addresses as an unnamed LAN of this gateway. */
+export function networksHiddenAt(peer: PeerId, access: Access, gateways: Gateways): Site[] {
+  const isNamedHere = (lan: Cidr) =>
+    access.networks.some(
+      (own) => own.peer_ids.includes(peer) && !own.isInternet && overlaps(atItsSite(own.addresses, own), lan),
+    );
+  return connectedLans(gateways(peer)).flatMap((lan) => {
+    const target = access.lanAt({ family: lan.family, value: lan.network });
+    const isSame = target?.addresses.prefix === lan.prefix && !target.peer_ids.includes(peer);
+    return isSame && !isNamedHere(lan) ? target : [];
   });
 }
 

@@ -34,6 +34,8 @@ test.each([
   ["10.1.0.9 10.1.0.10", /^0 not filtered by Arctic: both ends are in hq/],
   ["hq servers", /^0 not filtered by Arctic: hq and servers are both behind peer-0/],
   ["10.1.0.9 198.51.100.7", /^0 not filtered by Arctic: .* leaves at peer-0/],
+  ["10.1.2.9 10.1.0.10", /^0 not filtered by Arctic: 10\.1\.2\.9 is in no network, but is connected to peer-0/],
+  ["10.1.2.9 10.2.0.10", /^1 not allowed/],
   ["hq north", /^1 not allowed/],
   ["10.1.0.9 10.9.0.7", /^1 not allowed/],
 ])("access check %s", async (ends, verdict) => expect(await check(ends)).toMatch(verdict));
@@ -61,13 +63,41 @@ test("a gateway's uplink address gets the verdict of the address that its progra
   await ok("services delete limit --yes");
   await ok("access allow --name own --from servers --to north --ports ssh");
   expect(await check("203.0.113.1 10.2.0.9")).toMatch(/^0 allowed by the rule own; .* connect from 10\.1\.1\.1$/m);
+  expect(await check("10.1.0.1 10.2.0.9")).toMatch(/^0 allowed by the rule own; .* connect from 10\.1\.1\.1$/m);
   await ok("access delete own --yes");
 });
 
 test("another gateway's network is not filtered if the client's gateway is connected to it", async () => {
   await ok("networks add 10.1.2.0/24 --peer peer-1 --name shared --yes");
   expect(await check("10.1.0.9 10.1.2.5")).toMatch(/^0 not filtered by Arctic: 10\.1\.2\.5 is connected to peer-0/);
+  expect((await office.founder.run("access allow --from hq --to shared")).stderr).toContain(
+    "cannot connect hq to shared",
+  );
+  await ok("access allow --name wide --from all --to shared");
+  expect((await office.client.allRules())[0]?.faults).toMatchObject([{ code: "rule_target_hidden" }]);
+  await ok("access delete wide --yes");
   await ok("networks delete shared --yes");
+});
+
+test("a device cannot take over a LAN of its gateway", async () => {
+  const { stderr } = await office.founder.run("devices add shop --peer peer-0 --network 10.1.2.0/24");
+  expect(stderr).toContain("would cut peer-0 off");
+});
+
+test("a connection is unfiltered if it passes any gateway of its client", async () => {
+  for (const peers of ["peer-0,peer-1", "peer-1,peer-0"]) {
+    await ok(`networks update north --peer ${peers} --yes`);
+    expect(await check("north servers")).toMatch(/^0 not filtered .* behind peer-0.*; but at peer-1, no access rule/);
+  }
+  await ok("networks add 0.0.0.0/0 --peer peer-1 --name outside");
+  expect((await office.founder.run("access allow --from north --to outside --ports https")).stderr).toContain(
+    "cannot limit",
+  );
+  expect((await office.founder.run("access allow --from all --to outside --dry-run")).stderr).toContain(
+    "keep its uplink",
+  );
+  await ok("networks delete outside --yes");
+  await ok("networks update north --peer peer-1 --yes");
 });
 
 test("a stored rule without an effect blocks no other change, and can be narrowed but not widened", async () => {
@@ -92,12 +122,13 @@ test("a rule to the IPv4 internet takes the IPv6 uplink from its clients' interf
   expect(await check("hq6 servers6")).toMatch(/^0 not filtered/);
   expect(await check("hq servers")).toMatch(/^0 not filtered/);
   expect(await check("hq 198.51.100.7")).toMatch(/^1 not allowed/);
+  expect(await check("10.1.0.1 198.51.100.7")).toMatch(/^0 not filtered by Arctic: the programs on peer-0/);
 });
 
 test("a mapped network of the client's own gateway is not filtered, even if rules for all and for the internet match it", async () => {
   await ok("networks update servers --as 10.201.1.0/24 --yes");
   await ok("access allow --from all --to all");
-  expect(await check("10.1.0.9 10.201.1.5")).toMatch(/^0 not filtered .* the address 10\.1\.1\.5/);
+  expect(await check("10.1.0.9 10.201.1.5")).toMatch(/^0 not filtered .* only the address 10\.1\.1\.5/);
   office.dataplane.trace = { source: "10.1.0.9", hops: [{ name: "service", status: "failing", text: "no route" }] };
   expect(await ok("trace 10.1.0.9 10.1.0.10 tcp/22")).toContain("not filtered by Arctic");
 });

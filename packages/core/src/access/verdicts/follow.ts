@@ -2,81 +2,15 @@
  * Follows a connection from gateway to gateway, and describes the result. The verdict at each hop comes from the data
  * plane's logic.
  */
-import { type Cidr, formatAddress, type IpAddress, isInCidr, parseCidr } from "../encoding/cidr.ts";
-import type { PeerId } from "../identity/id.ts";
-import { type Access, isCarried, NOT_PUBLIC } from "./access.ts";
-import { type Gateways, whyNotCarried } from "./gateways.ts";
-import { ruleClosingUplink } from "./internet-ipv6.ts";
-import type { Traffic } from "./match.ts";
-import { atItsSite } from "./matches-at-gateway.ts";
+import { formatAddress, isInCidr, parseCidr } from "../../encoding/cidr.ts";
+import type { PeerId } from "../../identity/id.ts";
+import { isCarried } from "../access.ts";
+import { whyNotCarried } from "../gateways.ts";
+import type { Traffic } from "../match.ts";
+import type { Site } from "../sites.ts";
 import { ownSourceOf } from "./own-source.ts";
-import type { Site } from "./sites.ts";
-
-/** A path from one host to another, for a service or into a network. */
-export interface HopLeg {
-  readonly serviceId: string;
-  readonly name?: string;
-  readonly peerId: string;
-  /** True if the leg carries traffic that rules allow, and false if it belongs to a service. */
-  readonly byRules?: boolean | undefined;
-  readonly refuse?: string;
-}
-
-/** One host's verdict on a connection. `ignored` means that the host's own routes handle the connection. */
-export type HopVerdict =
-  | {
-      readonly type: "refused" | "ignored";
-      /** The code of the fault that `reason` describes. */
-      readonly code?: string;
-      readonly reason: string;
-      readonly leg?: HopLeg | undefined;
-      /** True if a rule allows the connection between a device and that device's own site. */
-      readonly isAllowed?: true;
-    }
-  | {
-      readonly type: "carried";
-      /** The alternatives, in the order of their priority. */
-      readonly legs: readonly [HopLeg, ...HopLeg[]];
-      readonly source: IpAddress;
-      readonly destination: IpAddress;
-    };
-
-/** A host on a connection's path. */
-export interface Hop {
-  /** Decides a connection that starts at this host's site or, given `serviceId`, arrives over the leg with that id. */
-  decide(traffic: Traffic, serviceId?: string): HopVerdict;
-  /** Translates an address to the address that the machine has at this host's site. */
-  atItsSite(address: IpAddress): IpAddress;
-  isHostAddress(address: IpAddress): boolean;
-  /** False if some of the host's addresses or settings are unknown, so that its real verdicts may differ. */
-  readonly isFullyKnown: boolean;
-}
-
-/** The cluster that a connection crosses. */
-export interface Topology {
-  readonly access: Access;
-  readonly gateways: Gateways;
-  /** The source peers of all services. */
-  readonly serviceSources: readonly PeerId[];
-  hopAt(peer: PeerId): Hop;
-  isDown(peer: PeerId): boolean;
-  /** Returns the forwarded domains that allow this connection from a gateway's resolver to their servers. */
-  domainsAllowing?(traffic: Traffic): readonly string[];
-}
-
-/** Whether a connection passes. */
-export interface Followed {
-  readonly is_allowed: boolean;
-  /** Present if the connection is allowed only because it never enters Arctic. */
-  readonly is_unfiltered?: true | undefined;
-  /** The networks of the client and the server. */
-  readonly from: string | undefined;
-  readonly to: string | undefined;
-  readonly rules: string[];
-  readonly services: string[];
-  /** The verdict in words, with advice on what to do. */
-  readonly reason: string;
-}
+import type { Asked, Followed, Outcome, Topology } from "./topology.ts";
+import { verdictOfUnnamed, verdictOutside } from "./unfiltered.ts";
 
 /** Follows a connection through the cluster. `traffic` has the addresses as other sites see them. Pure. */
 export function followConnection(traffic: Traffic, topology: Topology): Followed {
@@ -99,8 +33,10 @@ function followSent(traffic: Traffic, topology: Topology): Followed {
     : (outcomes.find(({ type }) => type === "carried") ?? outcomes.find(({ type }) => type === "refused"));
   const ends = { from: from?.name, to: to?.name };
   const notes = [...new Set(first?.notes)];
-  const outside = lan && first && verdictOutside({ traffic, lan, to }, first, topology);
-  if (outside !== undefined) return { ...outside, ...ends, rules: [], services: [] };
+  const outside = lan ? verdictOutside({ traffic, lan, to }, outcomes, topology) : undefined;
+  const isTaken = first !== undefined && first.type !== "ignored";
+  const direct = outside ?? (lan || isTaken ? undefined : verdictOfUnnamed({ traffic, lan, to }, topology));
+  if (direct !== undefined) return { ...direct, ...ends, rules: [], services: [] };
   if (first?.type !== "carried") {
     const refusal = first?.type === "refused" ? first.reason : whyIgnored({ traffic, lan, to }, first?.reason);
     return {
@@ -139,23 +75,6 @@ function inOrderOfUse(peers: readonly PeerId[], network: Site | undefined, { gat
   const isFaulty = (peer: PeerId) => network && whyNotCarried(network, gateways(peer));
   const rank = (peer: PeerId) => (isFaulty(peer) ? 2 : Number(isDown(peer)));
   return peers.toSorted((a, b) => rank(a) - rank(b));
-}
-
-interface Asked {
-  readonly traffic: Traffic;
-  /** The client's network. */
-  readonly lan: Site | undefined;
-  readonly to: Site | undefined;
-}
-
-interface Outcome {
-  readonly type: HopVerdict["type"];
-  readonly code?: string | undefined;
-  readonly reason: string;
-  readonly entry: PeerId;
-  readonly services: string[];
-  /** Caveats that make the verdict uncertain. */
-  readonly notes: readonly string[];
 }
 
 /** A path can have several hops, because a service's exit may pass a connection on to another site's network. */
@@ -206,46 +125,6 @@ function notesOn(peer: PeerId, { gateways, hopAt, isDown }: Topology): string[] 
   return [
     `${name} has not reported all its addresses and exit settings, so its own verdict may differ; arctic trace tries the connection`,
   ];
-}
-
-/**
- * Decides a connection that the client's gateway leaves to its own routes: within its site, or through its uplink.
- * Returns undefined for any other connection.
- */
-function verdictOutside(
-  { traffic, lan, to }: Asked & { readonly lan: Site },
-  { type, code, entry, services }: Outcome,
-  { access, gateways, hopAt }: Topology,
-): Pick<Followed, "is_allowed" | "is_unfiltered" | "reason"> | undefined {
-  if (services.length > 0) return undefined;
-  const gateway = gateways(entry).name;
-  const destination = formatAddress(traffic.destination);
-  const unfiltered = (why: string) =>
-    ({ is_allowed: true, is_unfiltered: true, reason: `not filtered by Arctic: ${why}` }) as const;
-  const byHost = "whose own routes and firewall decide";
-  if (to !== undefined && !to.isInternet) {
-    const isNamedHere = (own: Site) =>
-      own.peer_ids.includes(entry) && isInCidr(atItsSite(own.addresses, own), traffic.destination);
-    // No gateway can tell a second interface in that network from an unnamed LAN with the same addresses.
-    if (code === "destination_connected" && !to.peer_ids.includes(entry) && !access.networks.some(isNamedHere))
-      return unfiltered(
-        `${destination} is connected to ${gateway}, ${byHost}. If that LAN is not ${to.name}, the connection never reaches ${to.name}: arctic networks update ${to.name} --as CIDR`,
-      );
-    if (to.device !== lan.device || !to.peer_ids.includes(entry)) return undefined;
-    const real = formatAddress(hopAt(entry).atItsSite(traffic.destination));
-    const where =
-      to === lan ? `both ends are in ${lan.name}` : `${lan.name} and ${to.name} are both behind ${gateway}, ${byHost}`;
-    return unfiltered(real === destination ? where : `${where}; at that site, the server has the address ${real}`);
-  }
-  if (lan.device !== undefined || (type !== "ignored" && !to?.peer_ids.includes(entry))) return undefined;
-  if (code === "destination_connected") return unfiltered(`${destination} is connected to ${gateway}, ${byHost}`);
-  if (NOT_PUBLIC.some((text) => isInCidr(parseCidr(text) as Cidr, traffic.destination))) return undefined;
-  const rule = traffic.destination.family === 6 ? ruleClosingUplink(lan, entry, access, gateways) : undefined;
-  if (rule === undefined)
-    return unfiltered(`no rule sends ${lan.name} to ${destination}, so it leaves at ${gateway}, ${byHost}`);
-  const remedy = "allow it with a rule to the network ::/0";
-  const reason = `not allowed: at ${gateway}, the rule ${rule} governs this LAN's internet traffic, so its IPv6 may not use the uplink: ${remedy}`;
-  return { is_allowed: false, reason };
 }
 
 const ADD_NETWORK = "add its LAN with arctic networks add CIDR --peer PEER";
