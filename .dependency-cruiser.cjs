@@ -149,11 +149,11 @@ module.exports = {
     },
     {
       name: "child-processes-in-one-place",
-      comment: "Only the data plane's runner starts processes.",
+      comment: "Only the data plane's runner and the agent's restore command start processes.",
       severity: "error",
       from: {
         path: "^packages/[^/]+/src",
-        pathNot: "^packages/dataplane/src/base/linux/runner\\.ts$",
+        pathNot: ["^packages/dataplane/src/base/linux/runner\\.ts$", "^packages/agent/src/base/host/programs\\.ts$"],
       },
       // A type says what a child process is; only a value can start one.
       to: { path: "^(node:)?child_process$", dependencyTypesNot: ["type-only"] },

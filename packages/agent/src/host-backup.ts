@@ -1,5 +1,4 @@
 /** The commands `arctic-agent backup` and `arctic-agent restore`, for all files of Arctic on this host. */
-import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
@@ -8,6 +7,7 @@ import { DEFAULT_CONFIG_PATH, type Environment, ownEnvironment } from "./base/co
 import type { AgentConfig } from "./base/config/settings.ts";
 import { pause, systemClock } from "./base/host/clock.ts";
 import { isRoot } from "./base/host/owner.ts";
+import { restartDataplane } from "./base/host/programs.ts";
 import { backUp } from "./storage/state/backup.ts";
 import { restore } from "./storage/state/restore.ts";
 import { hasStagedState } from "./storage/state/staged-state.ts";
@@ -61,8 +61,4 @@ export async function restoreHost(file: string, readConfig: ConfigReader): Promi
 function unitEnvironment(): Environment {
   const isReadable = isRoot() && existsSync(AGENT_VARIABLES);
   return { ...(isReadable && parseEnv(readFileSync(AGENT_VARIABLES, "utf8"))), ...ownEnvironment() };
-}
-
-function restartDataplane(): boolean {
-  return spawnSync("systemctl", ["try-restart", "arctic-dataplane"], { stdio: "ignore" }).status === 0;
 }

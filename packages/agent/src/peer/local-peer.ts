@@ -53,6 +53,7 @@ import { awaitsUpgrade, upgradedMetadata } from "../stored/peer-decisions.ts";
 import { logNotice } from "./log-notice.ts";
 import { MoveHold } from "./move-hold.ts";
 import { OwnRecordUpdater } from "./own-record.ts";
+import type { PeerNotice } from "./peer-notice.ts";
 import { type CallOutcome, type JoinOutcome, Pending } from "./pending.ts";
 import { RestoreHold } from "./restore-hold.ts";
 
@@ -81,8 +82,6 @@ export interface LocalPeerOptions extends NodeOptions {
 }
 
 /** A notice from core or the data plane, or the notice that the peer is stopping. */
-export type PeerNotice = Notice | { readonly type: "services_observed" } | { readonly type: "stopped" };
-
 const JOIN_LIMIT_MS = 25_000;
 const CALL_LIMIT_MS = 20_000;
 const NOTICE_REPORTED_MS = 3_600_000;

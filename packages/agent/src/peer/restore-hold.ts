@@ -3,7 +3,7 @@
  * so the peer admits none of them until a member has returned the later changes, or root on the host has accepted the backup.
  */
 import { isReport } from "@arctic/controlplane/agent";
-import type { PeerId } from "@arctic/core";
+import type { ClusterNode, PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault } from "@arctic/core/faults";
 import { DEVICE_LOG } from "@arctic/core/internal";
 import { messageOf } from "@arctic/core/internal/base";
@@ -15,7 +15,18 @@ import {
   removeRestoreMark,
   writeRestoreMark,
 } from "../storage/state/restore-mark.ts";
-import type { LocalPeer } from "./local-peer.ts";
+import type { LocalMetadata } from "../storage/store/store.ts";
+import type { PeerNotice } from "./peer-notice.ts";
+import type { CallOutcome } from "./pending.ts";
+
+interface HeldPeer {
+  readonly node: ClusterNode;
+  readonly metadata: LocalMetadata;
+  storeMetadata(metadata: LocalMetadata): void;
+  otherAgents(): PeerView[];
+  call(peer: PeerId, body: string): Promise<CallOutcome>;
+  subscribe(listener: (notice: PeerNotice) => void): () => void;
+}
 
 const CHECK_MS = 250;
 const ASK_AGAIN_MS = 10_000;
@@ -54,7 +65,7 @@ export class RestoreHold {
   }
 
   /** Call this before the peer sends its first plan. Throws if the disk fails. */
-  start(peer: LocalPeer): void {
+  start(peer: HeldPeer): void {
     this.#adoptMarkOf0_8(peer);
     if (this.#mark === undefined) return;
     this.#log.warn("peer.held_after_restore", { made_at: this.#mark.made_at });
@@ -82,7 +93,7 @@ export class RestoreHold {
   }
 
   /** Releases the peer once a member of the backup that is not held itself has answered, and its records have arrived. */
-  #awaitWitness(peer: LocalPeer): void {
+  #awaitWitness(peer: HeldPeer): void {
     const clock = this.#clock;
     const askedLinks = new Map<string, number>();
     let witness: { readonly id: PeerId; readonly sinceMs: number } | undefined;
@@ -127,12 +138,12 @@ export class RestoreHold {
     };
   }
 
-  #witnessesOf(peer: LocalPeer): ReturnType<LocalPeer["otherAgents"]> {
+  #witnessesOf(peer: HeldPeer): PeerView[] {
     return peer.otherAgents().filter(({ peerId }) => this.#mark?.peers.includes(peerId));
   }
 
   /** A restore by 0.8 left its mark in the metadata. */
-  #adoptMarkOf0_8(peer: LocalPeer): void {
+  #adoptMarkOf0_8(peer: HeldPeer): void {
     const { removals_lost_since, awaits_member, ...rest } = peer.metadata;
     if (removals_lost_since === undefined && awaits_member === undefined) return;
     this.#mark ??= { made_at: removals_lost_since, peers: peer.otherAgents().map(({ peerId }) => peerId) };

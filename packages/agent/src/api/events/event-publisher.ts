@@ -1,7 +1,8 @@
 import type { ClusterEvent } from "@arctic/client/schema";
 import { isDown, isReport, liveServices, STATE_REPORT } from "@arctic/controlplane/agent";
 import { isTombstone, type Millis, type PeerId, rfc3339FromMs, type ServiceId } from "@arctic/core";
-import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { PeerNotice } from "../../peer/peer-notice.ts";
 import { stateOfPeer } from "../resources/peer-state.ts";
 import { serviceStates } from "../resources/service-records.ts";
 

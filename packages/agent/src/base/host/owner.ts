@@ -1,5 +1,4 @@
 /** Lets root work in the agent's directory with no more rights than the agent has. */
-import { spawnSync } from "node:child_process";
 
 export interface Owner {
   readonly uid: number;
@@ -25,11 +24,4 @@ export function asOwner<T>({ uid, gid }: Owner, work: () => T): T {
     process.seteuid?.(0);
     process.setegid?.(ownGid);
   }
-}
-
-/** Returns `undefined` if the host has no such user. */
-export function ownerNamed(user: string): Owner | undefined {
-  const { stdout } = spawnSync("getent", ["passwd", user], { encoding: "utf8" });
-  const [, , uid, gid] = String(stdout).split(":");
-  return gid === undefined ? undefined : { uid: Number(uid), gid: Number(gid) };
 }

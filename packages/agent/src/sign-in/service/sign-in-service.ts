@@ -2,7 +2,8 @@ import type { Delegation } from "@arctic/core/access";
 import { type Fault, fault } from "@arctic/core/faults";
 import { DELEGATION, DEVICE_LOG } from "@arctic/core/internal";
 import { messageOf } from "@arctic/core/internal/base";
-import type { LocalPeer, PeerNotice } from "../../peer/local-peer.ts";
+import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { PeerNotice } from "../../peer/peer-notice.ts";
 import type {
   DelegatedControl,
   IssuerCheck,

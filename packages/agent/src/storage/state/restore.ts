@@ -1,6 +1,7 @@
 import { chownSync, existsSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { asOwner, isRoot, type Owner, ownerNamed } from "../../base/host/owner.ts";
+import { asOwner, isRoot, type Owner } from "../../base/host/owner.ts";
+import { ownerNamed } from "../../base/host/programs.ts";
 import { checkOwnDirectory, createSecretFile, prepareStateDir } from "../../base/host/secret-file.ts";
 import { DatabaseInUse } from "../store/database-file.ts";
 import { databasePath } from "./agent-files.ts";

@@ -7,7 +7,8 @@ import { TokenVerifier } from "../../../src/api/access/token.ts";
 import { EventStreams } from "../../../src/api/events/event-streams.ts";
 import type { ApiContext } from "../../../src/api/resources/context.ts";
 import { systemClock } from "../../../src/base/host/clock.ts";
-import type { LocalPeer, PeerNotice } from "../../../src/peer/local-peer.ts";
+import type { LocalPeer } from "../../../src/peer/local-peer.ts";
+import type { PeerNotice } from "../../../src/peer/peer-notice.ts";
 import { loneNode } from "../../helpers/lone-node.ts";
 
 /** More events than both sockets' buffers and the stream's own queue can hold together. */
