@@ -30,7 +30,10 @@ describeInBrowser("the dashboard's people", () => {
     ]);
     const { issuer } = provider;
     const gateways = [{ peer_id: office.cluster.at(0).made.peer_id, url }];
-    const groups = [{ group: "staff" }, { group: "finance", claim: "groups", value: "Finance" }];
+    const groups = [
+      { group: "staff", value: "*" },
+      { group: "finance", claim: "groups", value: "Finance" },
+    ];
     await office.client.putDelegation({ issuer, client_id: "arctic", gateways, groups });
     const now = Math.floor(Date.now() / 1000);
     const people = ["Anna Berg", "Ben Okafor", "<b>Carla</b>"].map((name, at) => ({

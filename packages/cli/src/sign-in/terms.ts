@@ -7,6 +7,7 @@ import {
   delegationInputSchema,
   type Peer,
 } from "@arctic/client";
+import { EVERY_ACCOUNT } from "@arctic/client/schema";
 import { isInCidr, parseAddress, parseCidr } from "@arctic/core/cidr";
 import { DELEGATION_LIMITS } from "@arctic/core/internal";
 import { momentReader } from "@arctic/core/readers";
@@ -18,7 +19,6 @@ import { integerFlag } from "../oclif/read-flags.ts";
 import { pickPeer } from "../session/pick.ts";
 
 const DEFAULT_CLAIM = "groups";
-const EVERYBODY = "*";
 
 /** `--peer` overrides the global flag. */
 export const termsFlags = {
@@ -158,7 +158,7 @@ function groupsFrom(flags: TermsFlags, before: Delegation["groups"]): Delegation
         `Write ${text}=VALUE for a value of the groups claim, or '${text}=*' for every account at the provider.`,
       );
     const value = text.slice(at + 1);
-    const members = value === EVERYBODY ? {} : { claim, value };
+    const members = value === EVERY_ACCOUNT ? {} : { claim, value };
     const names = text.slice(0, at).split(",");
     return names.map((group) => parsed(`--group ${text}:`, shape.groups.element, { group, ...members }));
   });
@@ -177,7 +177,7 @@ function groupsFrom(flags: TermsFlags, before: Delegation["groups"]): Delegation
 }
 
 function withoutGroup(all: Delegation["groups"], text: string): Delegation["groups"] {
-  const kept = all.filter(({ group, value = EVERYBODY }) => text !== group && text !== `${group}=${value}`);
+  const kept = all.filter(({ group, value = EVERY_ACCOUNT }) => text !== group && text !== `${group}=${value}`);
   if (kept.length < all.length) return kept;
   throw usageFailure(`--remove-group ${text} is not in the delegation.`, "See arctic sign-in show.");
 }

@@ -59,14 +59,23 @@ const gatewaySchema = z.strictObject({
   url: readBy(readPageUrl, z.string()),
 });
 
+/** The `value` of a group that every account at the provider is in. */
+export const EVERY_ACCOUNT = "*";
+
 const mappingSchema = z
   .strictObject({
     group: policyName.refine((name) => name !== "all" && name !== "signing-in", "is reserved: choose another name"),
-    /** A claim's name, or a path with dots. Without `claim` and `value`, everybody who signs in is in the group. */
+    /** A claim's name, or a path with dots. A group for everybody who signs in has no `claim`, and the `value` `*`. */
     claim: shortText.optional(),
     value: shortText.optional(),
   })
-  .refine(({ claim, value }) => (claim === undefined) === (value === undefined), "needs both claim and value, or none");
+  .refine(
+    ({ claim, value }) => (claim === undefined ? (value ?? EVERY_ACCOUNT) === EVERY_ACCOUNT : value !== undefined),
+    "needs both claim and value",
+  );
+
+/** What to say about a group that has neither `claim` nor `value`. */
+export const GROUP_WITHOUT_MEMBERS = `does not say who is in it: add claim and value, or the value "${EVERY_ACCOUNT}" for every account at the provider`;
 
 const { leaseSeconds, maxAgeSeconds } = DELEGATION_LIMITS;
 
@@ -103,7 +112,7 @@ export function valueOfDelegation(input: DelegationInput, defaultRange: string |
     client_id: input.client_id,
     scopes: unique(input.scopes ?? DELEGATION_DEFAULTS.scopes),
     gateways: input.gateways,
-    groups: input.groups,
+    groups: input.groups.map((one) => (one.claim === undefined ? { group: one.group } : one)),
     devices_per_person: input.devices_per_person ?? DELEGATION_DEFAULTS.devices_per_person,
     lease_seconds: input.lease_seconds ?? DELEGATION_DEFAULTS.lease_seconds,
     ...(input.max_age_seconds ? { max_age_seconds: input.max_age_seconds } : {}),

@@ -3,7 +3,13 @@
  * omitted field may widen nothing.
  */
 
-import type { Change, PolicyChange, RevokedKey, UndoneChange } from "@arctic/client/schema";
+import {
+  type Change,
+  GROUP_WITHOUT_MEMBERS,
+  type PolicyChange,
+  type RevokedKey,
+  type UndoneChange,
+} from "@arctic/client/schema";
 import { canonicalJson, type LiveRecord, type OperatorKeyId, rfc3339FromMs, versionAt } from "@arctic/core";
 import { type Access, basisOf, policySubjectOf } from "@arctic/core/access";
 import { isShadow } from "@arctic/core/internal";
@@ -41,8 +47,10 @@ export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePl
   const { peer, policy, requester } = scene;
   const changes = planned.map(({ change }) => change);
   const reinstated = new Set(changes.flatMap((one) => (one.type === "device" && one.reinstate ? one.name : [])));
-  for (const change of changes)
+  for (const change of changes) {
     if (change.type === "device" && !reinstated.has(change.name)) refuseIfRevoked(peer, change);
+    if (change.type === "delegation" && requester.command === undefined) refuseOpenGroups(peer, change);
+  }
   const deleted = [...policy.revokedKeys.values()].map(({ device }) => device);
   for (const { code, message } of inheritedNames(draft, deleted, reinstated)) throw new Refusal(code, message);
   if (!mayBeStale(requester) || planned.every(({ facts }) => facts === undefined)) return [];
@@ -95,6 +103,14 @@ function refuseIfRevoked(peer: RecordView, { name, value }: Extract<PolicyChange
       `use a new key, or admit this key again with arctic devices ${verb} ${name} --public-key KEY --reinstate (in the API: reinstate)`,
     revoked,
   );
+}
+
+/** A group without a claim admits every account. A request may repeat such a group as it was read, but not create one by omission. */
+function refuseOpenGroups({ policy }: RecordView, change: Extract<PolicyChange, { type: "delegation" }>): void {
+  const open = new Set(policy.delegation?.groups.flatMap(({ group, claim }) => (claim === undefined ? group : [])));
+  const omitted = change.value?.groups.find(({ group, value }) => value === undefined && !open.has(group));
+  if (omitted !== undefined)
+    throw new Refusal("INVALID_REQUEST", `the group ${omitted.group} ${GROUP_WITHOUT_MEMBERS}`);
 }
 
 /** A write replaces the whole item, so a program that does not know a restricting field would remove it. */

@@ -1,7 +1,7 @@
 /** Writes the sections of a compose file that hold the policy. Pure. */
 
 import type { DelegationInput, Failover } from "@arctic/client";
-import { valueOfDelegation } from "@arctic/client/schema";
+import { EVERY_ACCOUNT, valueOfDelegation } from "@arctic/client/schema";
 import { accessOf, portableRule, wireguardKeyText } from "@arctic/controlplane";
 import type { Access } from "@arctic/core/access";
 import { DEFAULT_CLUSTER_DOMAIN, lanNameOf } from "@arctic/core/access";
@@ -171,6 +171,7 @@ function exportedSignIn(
     ? undefined
     : {
         ...valueOfDelegation(delegation as DelegationInput, undefined),
+        groups: delegation.groups.map((one) => ({ ...one, value: one.value ?? EVERY_ACCOUNT })),
         max_age_seconds: delegation.max_age_seconds ?? 0,
         gateways,
       };

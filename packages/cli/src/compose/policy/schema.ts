@@ -14,6 +14,7 @@ import {
 import {
   blockInputSchema,
   delegationInputSchema,
+  GROUP_WITHOUT_MEMBERS,
   personId,
   valueOfDefaults,
   valueOfDelegation,
@@ -153,6 +154,10 @@ const signInSchema = delegationInputSchema.extend({
   gateways: z
     .array(z.strictObject({ peer: z.string().min(1), url: z.url().transform((url) => url.replace(/\/+$/, "")) }))
     .min(1),
+  groups: delegationInputSchema.shape.groups.superRefine((groups, context) => {
+    for (const [at, { value }] of groups.entries())
+      if (value === undefined) context.addIssue({ code: "custom", path: [at], message: GROUP_WITHOUT_MEMBERS });
+  }),
 });
 
 export const accessSectionsSchema = z.object({

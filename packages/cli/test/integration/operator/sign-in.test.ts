@@ -106,7 +106,8 @@ test("the delegation takes the device range, and rules may name its empty groups
 test.each([
   [{ issuer: "http://id.example" }, "needs https://"],
   [{ issuer: `${ISSUER}/.well-known/openid-configuration` }, "discovery document"],
-  [{ groups: [{ group: "hq" }] }, "has the name of the network hq"],
+  [{ groups: [{ group: "hq", value: "*" }] }, "has the name of the network hq"],
+  [{ groups: [{ group: "finance" }] }, "the group finance does not say who is in it"],
   [{ groups: [{ group: "signing-in" }] }, "is reserved"],
   [{ groups: [{ group: "a", claim: "groups" }] }, "needs both claim and value"],
   [{ scopes: ["email"] }, "lacks openid"],
@@ -204,6 +205,8 @@ test("a compose file keeps the rules for people, and prunes no enrolled device",
   expect(text).toMatch(/delegated_groups:.*staff/s);
   expect(text).toContain(LAPTOP);
   await said(`compose diff ${file} --prune`);
+  writeFileSync(office.at("open.yaml"), text.replace(/,? *value: ["']\*["']/, ""));
+  expect(await said(`compose validate -f ${office.at("open.yaml")}`, 3)).toContain("does not say who is in it");
   const withoutTerms = text.replace(/^sign_in:\n( .*\n)+/m, "");
   writeFileSync(file, withoutTerms.replace("tcp/443", "tcp/8443").replace("finance", "sales").replace(LAPTOP, "sales"));
   const { stdout } = await office.founder.run(`compose diff ${file} --prune`);
@@ -268,5 +271,5 @@ test("a compose file that changes a suspended device says that it stays suspende
   await said(`devices add lent --peer peer-0 --description first --public-key ${createDeviceKeys().public_key}`);
   writeFileSync(file, (await office.founder.ok("compose export")).replace("first", "second"));
   await said("devices suspend lent");
-  expect(await said(`compose apply ${file} --yes`)).toContain("the device lent stays suspended");
+  expect(await said(`compose apply ${file} --yes --no-prune`)).toContain("the device lent stays suspended");
 });
