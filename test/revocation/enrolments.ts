@@ -95,7 +95,9 @@ export class Enrolments {
     const latest = async () => (await client.getHistory({ enrolled: "true", limit: 1 })).changes[0];
     const before = await latest();
     const answer = await askPage(port, person.id, "/api/devices", { label, public_key: newKey() });
-    if (!answer.text.includes("device_suspended")) throw new Violation("a suspended device gets a file", answer.text);
+    // A gateway forgets a person who has no device and no lease.
+    if (!/device_suspended|signed_out/.test(answer.text))
+      throw new Violation("a suspended device gets a file", answer.text);
     const after = await latest();
     if (after?.id !== before?.id) throw new Violation("a refusal is in the history", after?.summary ?? "");
   }

@@ -1,4 +1,5 @@
 import * as Flags from "@oclif/core/flags";
+import type { KnownCluster } from "../../config/config.ts";
 import { requireWritable } from "../../config/config-file.ts";
 import { configFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
@@ -27,7 +28,7 @@ export default class CredentialsRotate extends ClusterCommand {
 
   async run(): Promise<void> {
     const { flags } = await this.parse(CredentialsRotate);
-    const session = await this.connect(flags);
+    const session = withClusterOfCredential(await this.connect(flags));
     const isSaved = await shouldSave(session, flags["update-config"]);
     if (isSaved) requireWritable(session.configPath);
     const end = flags.now ? "at once" : "in 24 hours";
@@ -48,6 +49,13 @@ export default class CredentialsRotate extends ClusterCommand {
     printOrRescue(clientSecretText(rotated), () => this.print(flags, rotated, () => text));
     say(isSaved ? `The secret is saved in ${session.configPath}.` : "Save the secret now: it is not shown again.");
   }
+}
+
+/** With `--url`, the session names no cluster, although its credential may come from the configuration. */
+function withClusterOfCredential(session: ClusterSession): ClusterSession {
+  const { auth, config, cluster } = session;
+  const isUsed = ({ client_id }: KnownCluster) => auth.type === "credentials" && auth.clientId === client_id;
+  return { ...session, cluster: cluster ?? Object.values(config.clusters).find(isUsed) };
 }
 
 /**
