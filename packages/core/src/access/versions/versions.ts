@@ -207,7 +207,7 @@ export class Versions {
     const { body, overridden } = mergeHeads(removals.mergeable(edits), merged);
     const inForce = { ...winner, record: { ...winner.record, body } };
     if (isValidMerge(winner.subject, body.value) && deviceKeyOf(inForce) === deviceKeyOf(winner)) {
-      const lost = losers.filter((head) => overridden.includes(head) || !others.includes(head));
+      const lost = values.filter((head) => overridden.includes(head) || !merged.includes(head));
       return { edits, heads, winner, inForce, merged, losers: lost };
     }
     // If each edit has removed what the other has kept, the rule allows nothing.

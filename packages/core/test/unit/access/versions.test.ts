@@ -158,12 +158,17 @@ describe("concurrent edits of a rule", () => {
     [{ except: ["x"] }, { except: ["y"] }, { except: ["y", "x"] }, 0],
     [{ ports: ["tcp/443"] }, { ports: ["tcp/22", "tcp/8080"] }, { ports: ["tcp/8080"] }, 1],
     [{ ports: ["tcp/22"] }, { ports: ["tcp/80"] }, undefined, 1],
+    [{ ports: ["tcp/80"] }, { ports: ["tcp/20-90", "udp/53"] }, { ports: ["tcp/80", "udp/53"] }, 1],
+    [{ ports: ["tcp/80"] }, { ports: undefined }, { ports: ["tcp/80"] }, 1],
+    [{ to: ["10.1.0.10/32"] }, { to: ["10.1.0.0/25"] }, { to: ["10.1.0.10/32"] }, 1],
+    [{ from: ["a"] }, { from: ["a", "renamed-b"] }, { from: ["a"] }, 1],
+    [expiry, { expires_at: "2091-01-01T00:00:00.000Z" }, expiry, 1],
   ])("%j and then %j give %j, with %i conflicts", (earlier, later, merged, conflictCount) => {
     const { hq, branch, heal } = sites();
     hq.write("rule:x", base);
     heal();
     hq.write("rule:x", { ...base, ...earlier });
-    branch.write("rule:x", { ...base, ...later });
+    branch.write("rule:x", JSON.parse(JSON.stringify({ ...base, ...later })));
     const { rules, conflicts } = heal();
     expect(rules).toMatchObject(merged ? [{ ...base, ...merged }] : []);
     expect(conflicts).toHaveLength(conflictCount);
