@@ -20,6 +20,16 @@ export const undoFlags = {
   }),
 };
 
+export const renameFlags = {
+  undo: Flags.string({
+    multiple: true,
+    multipleNonGreedy: true,
+    delimiter: ",",
+    helpValue: "SITES",
+    summary: "Rename although these sites are down. A restriction that was made there under the former name is lost.",
+  }),
+};
+
 interface UndoFlags {
   readonly undo?: readonly string[] | undefined;
   readonly yes: boolean;

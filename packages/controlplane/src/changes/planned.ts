@@ -25,6 +25,8 @@ export interface ChangeScene {
   readonly undo: readonly string[];
   /** Returns an item's changes in this peer's history, newest first. */
   readonly historyOf: (type: string, id: string) => readonly Change[];
+  /** Returns all changes of these types in this peer's history, newest first. */
+  readonly historyOfTypes: (types: readonly string[]) => readonly Change[];
 }
 
 export interface ChangePlan {

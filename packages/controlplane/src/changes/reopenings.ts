@@ -3,6 +3,7 @@
  * omitted field may widen nothing.
  */
 
+import type { Settings } from "@arctic/client/portable";
 import {
   type Change,
   GROUP_WITHOUT_MEMBERS,
@@ -18,6 +19,7 @@ import { Refusal } from "../base/refusal.ts";
 import { inheritedNames } from "../checks/address-reuse.ts";
 import { batchFrom } from "../history/batch.ts";
 import {
+  ALL_CHANGES,
   closingsUndoneBy,
   idsOf,
   isKnownTo,
@@ -29,8 +31,10 @@ import {
   unnamed,
 } from "../history/closings.ts";
 import { changeIdOf } from "../history/entries.ts";
+import { NAMING_TYPES, Pasts } from "../history/pasts.ts";
 import { apply, type Step } from "../plan/planner.ts";
 import { clientNames } from "../records/client-names.ts";
+import { isDown } from "../records/state-report.ts";
 import type { RecordView } from "../records/view.ts";
 import { accessIn } from "../resources/access.ts";
 import { grantsAccess } from "../resources/grants.ts";
@@ -53,6 +57,7 @@ export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePl
   }
   const deleted = [...policy.revokedKeys.values()].map(({ device }) => device);
   for (const { code, message } of inheritedNames(draft, deleted, reinstated)) throw new Refusal(code, message);
+  if (requester.command === "groups rename" || planned.some(({ renames }) => renames)) refuseIfSiteIsDown(scene);
   if (!mayBeStale(requester) || planned.every(({ facts }) => facts === undefined)) return [];
 
   const before = stateOfPolicy(policy);
@@ -64,17 +69,29 @@ export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePl
     peer.node.registry.live("policy").filter((record) => !isShadow(record)),
     ({ id }) => policySubjectOf(id),
   );
+  const pasts = memoized(() => new Pasts(scene.historyOfTypes(NAMING_TYPES)));
+  const rules = memoized(() => new Map(before.subjects.flatMap((one) => (one.type === "rule" ? [[one.id, one]] : []))));
+  /** A rule that a file renames is a new rule, with the content of its original. */
+  const closingsOfOriginals = (wanted: Settings) =>
+    pasts()
+      .originalsOf(wanted)
+      .filter((name) => name !== wanted.name)
+      .flatMap((id) => {
+        const step = { type: "rule", present: rules().get(id), wanted };
+        return closingsUndoneBy(step, pasts().of({ type: "rule", id }), requester, access);
+      });
   const undone = steps.flatMap((step) => {
     const { type, present, wanted } = step;
     // A new device has no past: a deleted device is guarded by its key and its name.
     if (wanted === undefined || resourceOf(type)?.isLock || (type === "device" && present === undefined)) return [];
+    if (present !== undefined && !opens(type, present.settings, wanted, access())) return [];
     const id = present?.id ?? subjectOf(type as "rule", wanted).id;
     const history = scene.historyOf(type, id);
-    const seen = closingsUndoneBy(step, history, requester, access);
+    const past = NAMING_TYPES.includes(type) ? pasts().of({ type, id }) : history;
+    const ofOriginals = type === "rule" && present === undefined ? closingsOfOriginals(wanted) : [];
+    const seen = [...closingsUndoneBy(step, past, requester, access), ...ofOriginals];
     const unseen = unseenEdit(peer, records.get(recordSubjectOf(type, id)) ?? [], history, requester);
-    if (seen.length > 0 || unseen === undefined) return seen.map(undoneFrom);
-    const mayUndo = present === undefined || opens(type, present.settings, wanted, access());
-    return mayUndo ? undoneEdit(peer, unseen, step, id) : [];
+    return seen.length > 0 || unseen === undefined ? seen.map(undoneFrom) : undoneEdit(peer, unseen, step, id);
   });
   const [first, ...others] = unnamed(undone, scene.undo);
   if (first === undefined) return undone;
@@ -84,6 +101,19 @@ export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePl
     "UNDOES_CHANGES",
     `this would undo ${undoneText(first)}${more}. Keep that change, or send a change set with "undo": ${ids} (in the CLI: --undo)`,
     { undoes: [first, ...others] },
+  );
+}
+
+/** A restriction that somebody makes at a site that is cut off would use the former name, and so have no effect. */
+function refuseIfSiteIsDown({ peer, undo }: ChangeScene): void {
+  const down = peer.otherAgents().flatMap((view) => (isDown(view) ? peer.nameOf(view.peerId) : []));
+  const named = undo.map((id) => id.toLowerCase());
+  const [site] = down.filter((name) => !named.includes(name.toLowerCase()));
+  if (site === undefined || named.includes(ALL_CHANGES)) return;
+  throw new Refusal(
+    "CONFLICT",
+    `the site ${site} is down, and this rename would undo what an operator restricts there under the former name: ` +
+      `rename when it is back. If nobody works there, add --undo ${down.join(",")} (in the API: undo)`,
   );
 }
 

@@ -4,7 +4,7 @@
  */
 
 import type { Settings } from "@arctic/client/portable";
-import type { Change, UndoneChange } from "@arctic/client/schema";
+import type { Change, RouteInput, UndoneChange } from "@arctic/client/schema";
 import type { ClientId } from "@arctic/core";
 import type { Access } from "@arctic/core/access";
 import type { Step } from "../plan/planner.ts";
@@ -64,14 +64,27 @@ export function closingsUndoneBy(
   };
   return changes.filter((change) => {
     if (change.after !== undefined) since.push(change.after);
-    const { before, by } = change;
+    const { after, by } = change;
+    // A file cannot say that it omits a field on purpose, so a limit that the item had from its creation counts too.
+    const isFile = requester.command === "compose apply" && present !== undefined;
+    const before = change.before ?? (isFile && after ? withoutOmittedLimits(after, wanted) : undefined);
     return before !== undefined && by !== undefined && !isKnownTo(requester, change) && isReopened(before);
   });
 }
 
+function withoutOmittedLimits(created: Settings, wanted: Settings): Settings {
+  const kept = Object.fromEntries(Object.entries(created).filter(([field]) => wanted[field] !== undefined));
+  if (created.routes === undefined) return kept;
+  const open = (wanted.routes as readonly RouteInput[]).filter(({ source_cidr }) => !source_cidr);
+  const routes = (created.routes as readonly RouteInput[]).map(
+    (route) => open.find(({ dest_cidr }) => dest_cidr === route.dest_cidr) ?? route,
+  );
+  return { ...kept, routes };
+}
+
 /** Whether the new settings grant access, or announce another address. */
 export function opens(type: string, before: Settings | undefined, after: Settings, access: Access): boolean {
-  const announced = ({ addresses = [], endpoint }: Settings) => [addresses, endpoint].flat();
+  const announced = ({ addresses = [], endpoint = [] }: Settings) => [addresses, endpoint].flat();
   return (
     grantsAccess(type, before, after, access) ||
     (before !== undefined && hasNewItem(announced(before), announced(after)))

@@ -5,7 +5,6 @@ import { batchFrom } from "@arctic/controlplane";
 import { type ChangeScene, type Requested, type ValidPlan, validateChanges } from "@arctic/controlplane/agent";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { deviceVersionsIn } from "@arctic/core/access";
-import type { HistoryStore } from "../../storage/history/history-store.ts";
 import type { Call } from "../resources/context.ts";
 import { openTickets } from "../tickets/open-tickets.ts";
 
@@ -38,14 +37,16 @@ function sceneOf({ peer: getPeer, context, caller }: Request, extras: Extras): C
     signedDevices: () => deviceVersionsIn(signed().flatMap((record) => (isTombstone(record) ? [] : record))),
     requester: { client: caller?.clientId, command: batchFrom(caller?.batch)?.command },
     undo,
-    historyOf: (type, id) => changesIn(context.history, type, id),
+    historyOf: (type, id) => readable(() => context.history.changesOf(type, id)),
+    historyOfTypes: (types) =>
+      readable(() => context.history.read(types, undefined, Number.MAX_SAFE_INTEGER).map(({ change }) => change)),
   };
 }
 
 /** If the history cannot be read, the validation relies on the records alone, and refuses more. */
-function changesIn(history: HistoryStore, type: string, id: string): Change[] {
+function readable(read: () => Change[]): Change[] {
   try {
-    return history.changesOf(type, id);
+    return read();
   } catch {
     return [];
   }

@@ -12,6 +12,7 @@ import { shareKeyIfSeveral, sharingChanges } from "../../devices/failover.ts";
 import { deviceFieldsFrom, deviceFlags } from "../../devices/flags.ts";
 import { type Delivery, handOver } from "../../devices/hand-over.ts";
 import { gatewayWarnings, warn, warnIfReinstated } from "../../devices/warnings.ts";
+import { renameFlags } from "../../history/undo.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { say } from "../../view/output.ts";
@@ -43,6 +44,7 @@ export default class DevicesUpdate extends PolicyCommand {
     "new-file": Flags.boolean({
       summary: "Hand over the current file for the key that the device has. The file lacks the private key.",
     }),
+    ...renameFlags,
     ...dryRunFlags,
   };
 
@@ -82,7 +84,7 @@ export default class DevicesUpdate extends PolicyCommand {
     await this.watchDeviceFiles(client, isHandedOver ? devices.filter((one) => one !== before) : devices);
     const device = await handOver(delivery, async (): Promise<Awaited<ReturnType<typeof client.putDevice>>> => {
       if (name === before.name) return client.ifMatch(etag).putDevice(name, value, options);
-      await client.applyChanges(changes);
+      await client.applyChanges(changes, { undo: flags.undo });
       say(`The device ${before.name} is now ${name}.`);
       return client.getDevice(name);
     });

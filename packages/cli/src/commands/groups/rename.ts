@@ -7,6 +7,7 @@ import { observedState, readPolicy } from "../../access/observe.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags } from "../../access/preview.ts";
 import { warn } from "../../devices/warnings.ts";
+import { renameFlags } from "../../history/undo.ts";
 import { EXIT, Failure } from "../../host/failure.ts";
 import { argReadBy } from "../../oclif/read-flags.ts";
 
@@ -19,7 +20,7 @@ export default class GroupsRename extends PolicyCommand {
     group: Args.string({ required: true, ignoreStdin: true, description: "Name of the group." }),
     name: argReadBy("the new name", readName)({ required: true, ignoreStdin: true, description: "Its new name." }),
   };
-  static override flags = dryRunFlags;
+  static override flags = { ...renameFlags, ...dryRunFlags };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(GroupsRename);
@@ -42,7 +43,7 @@ export default class GroupsRename extends PolicyCommand {
     if (present.delegatedGroups?.includes(former))
       warn(["people get the new group only at their next renewal or sign-in."]);
     if (!(await this.mayChange(client, changes, flags))) return;
-    await client.applyChanges(changes);
+    await client.applyChanges(changes, { undo: flags.undo });
     this.print(flags, { renamed: former, name }, () => `The group ${former} is now ${name}.`);
   }
 }

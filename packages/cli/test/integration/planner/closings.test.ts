@@ -93,3 +93,38 @@ test("a restored device can get a current file", async () => {
   await ok(`devices update anna --new-file --out ${office.at("anna.conf")}`);
   expect((await office.client.getDevice("anna")).file_status).toMatchObject({ state: "current" });
 });
+
+test.each([
+  ["device", "devices update nina --group crew", "devices update nina --name nora", /"nina"/g, '"nora"'],
+  ["group", "devices update olga --group crew", "groups rename temps interns", /"temps"/g, '"interns"'],
+  ["rule", "access update shift --ports http", "access update shift --description x", /"shift"/g, '"rota"'],
+])("a new name for a %s hides no closing", async (type, closing, renaming, former, name) => {
+  if (type === "device") {
+    for (const device of ["nina", "olga", "pia"]) await ok(`${addition(device)} --group crew,temps`);
+    await ok("access allow --name shift --from temps --to hq --ports http,ssh");
+  }
+  const file = JSON.stringify(await office.founder.json("compose export"));
+  await bob.ok(closing);
+  await bob.ok(renaming);
+  const line = `${applying(JSON.parse(file.replace(former, name)))} --prune`;
+  expect(await refusal(line)).toMatch(/this undoes the change \w+ by bob/);
+});
+
+test("a file does not drop the limit with which a colleague created an item", async () => {
+  await bob.ok(`${addition("trainee")} --expires 2090-01-01T00:00:00Z`);
+  const file = await office.founder.json("compose export");
+  for (const device of file.devices) device.description = "from the file";
+  await ok(applying(file));
+  for (const device of file.devices) if (device.name === "trainee") delete device.expires_at;
+  expect(await refusal(applying(file))).toMatch(/by bob at \S+ \w+ device trainee/);
+});
+
+test("nothing is renamed while a site is down, unless the request names the site", async () => {
+  await office.cluster.at(1).agent.agent.stop();
+  const isDown = async () => (await office.client.allPeers()).some(({ is_down }) => is_down);
+  await expect.poll(isDown, { timeout: 60_000 }).toBe(true);
+  for (const line of ["devices update pia --name pippa", "groups rename crew team"]) {
+    expect(await refusal(line)).toContain("the site peer-1 is down");
+    await ok(`${line} --undo peer-1`);
+  }
+});
