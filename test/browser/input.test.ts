@@ -54,8 +54,8 @@ describeInBrowser("input as people type it", () => {
 
   const put = (field: Field, fields: object = {}) =>
     field === "ports"
-      ? office.client.putRule("web", { ...RULE, ...fields } as RuleInput)
-      : office.client.putDevice("phone", { ...device, ...fields });
+      ? office.clientFor("access update").putRule("web", { ...RULE, ...fields } as RuleInput)
+      : office.clientFor("devices update").putDevice("phone", { ...device, ...fields });
   const stored = async (field: Field) =>
     field === "ports"
       ? (await office.client.allRules())[0]?.ports
@@ -87,7 +87,7 @@ describeInBrowser("input as people type it", () => {
         entry,
       ];
       writeFileSync(office.at("cluster.yaml"), lines.join("\n"));
-      await run("compose", "apply", office.at("cluster.yaml"));
+      await run("compose", "apply", office.at("cluster.yaml"), "--undo", "all", "--no-prune");
       // `compose diff` exits with 2 if the file differs from the cluster.
       await run("compose", "diff", office.at("cluster.yaml"));
     },

@@ -17,9 +17,13 @@ import { personWith } from "./arctic.ts";
 /**
  * Starts agents in this process, with simulated users who type command lines. `peer-0` is the gateway of the network
  * `hq`.
- * @param gateways the number of peers whose data plane serves devices
+ * @param gateways the number of peers whose data plane serves devices, or their LAN addresses if they are not all in `hq`
  */
-export async function startOffice(size: number, gateways = 1, settings: Partial<AgentConfig> = {}) {
+export async function startOffice(
+  size: number,
+  gateways: number | readonly string[] = 1,
+  settings: Partial<AgentConfig> = {},
+) {
   const home = mkdtempSync(join(tmpdir(), "arctic-office-"));
   const at = (name: string) => join(home, name);
   const startGateway = (socket: string, address: string) => {
@@ -27,9 +31,9 @@ export async function startOffice(size: number, gateways = 1, settings: Partial<
     dataplane.devicePort = 51_830;
     return dataplane;
   };
-  const dataplanes = Array.from({ length: gateways }, (_, index) =>
-    startGateway(`${index}.sock`, `10.1.0.${index + 1}/24`),
-  );
+  const addresses =
+    typeof gateways === "number" ? Array.from({ length: gateways }, (_, index) => `10.1.0.${index + 1}/24`) : gateways;
+  const dataplanes = addresses.map((address, index) => startGateway(`${index}.sock`, address));
   const cluster = await startLoopbackCluster(size, undefined, (index) => ({
     dataplaneSocket: at(`${index}.sock`),
     signInPort: 0,

@@ -63,8 +63,10 @@ test("the history names the author of a mistake, and a rollback undoes it as a n
     .poll(() => alice.ok("history", "--limit", "1"))
     .toMatch(/ bob +changed service out: routes: \+10\.66\.0\.0\/16/);
   expect(await alice.ok("rollback", "--dry-run")).toContain("1. change service out: routes: -10.66.0.0/16");
-  expect((await alice.arctic("rollback")).code).toBe(2);
-  await alice.ok("rollback", "--yes");
+  expect((await alice.arctic("rollback", "--yes")).code).toBe(1);
+  const [mistake] = (await alice.json("history")).changes;
+  expect((await alice.arctic("rollback", mistake.id)).code).toBe(2);
+  await alice.ok("rollback", mistake.id, "--yes");
   await expect.poll(() => routesOf("out")).toEqual(["10.1.0.0/24"]);
   expect((await alice.json("history", "out")).changes).toMatchObject([
     { by_name: "founder", action: "changed" },
@@ -82,7 +84,7 @@ test("a rollback restores networks, rules and services, but not a revoked operat
   await bob.ok(...words("services delete in --yes"));
   const { ticket } = await bob.json(...words("credentials invite --name back-door --role admin"));
   await alice.ok(...words("credentials delete bob --yes"));
-  expect(await alice.json("rollback", first.id, "--yes")).toMatchObject({
+  expect(await alice.json("rollback", first.id, "--undo", "all", "--yes")).toMatchObject({
     done: ["network b-lan", "rule web", "service in"].map((what) => expect.stringContaining(`create ${what}`)),
     notes: [expect.stringContaining("not undone: revoked client bob")],
   });

@@ -87,7 +87,7 @@ it("deletions and new keys win over later edits, and each conflict is reported u
   );
   const expectKeptVersions = async () => {
     expect(await branch.allDevices()).toMatchObject([
-      { name: "rekeyed", ...device(3), added_by: cluster.at(0).made.client_id },
+      { name: "rekeyed", ...device(3), dns: ["10.0.0.53"], added_by: cluster.at(0).made.client_id },
     ]);
     expect(await branch.allRules()).toMatchObject([{ name: "both", ports: ["tcp/3"], proxy: false }]);
     expect(await branch.allNetworks()).toMatchObject([{ name: "office" }]);
@@ -95,7 +95,7 @@ it("deletions and new keys win over later edits, and each conflict is reported u
   };
   await expectKeptVersions();
   const conflicts = await hq.allConflicts();
-  expect(conflicts.map(({ name }) => name)).toEqual([service.id, "rekeyed", "stolen", "lab", "both", "gone"]);
+  expect(conflicts.map(({ name }) => name)).toEqual([service.id, "stolen", "lab", "both", "gone"]);
   const problems = problemsOf({ peers: [], networks: [], rules: [], services: [], access: await hq.getAccess() });
   expect(problems.find(({ facts }) => facts.subject === "rule:gone")?.text).toMatch(
     /the rule gone .* Kept: the deletion by founder .* Discarded: the edit by colleague .*ports: tcp\/3/,
@@ -115,14 +115,14 @@ it("deletions and new keys win over later edits, and each conflict is reported u
   await expectKeptVersions();
 });
 
-it("a revoked key returns only with a request that adds the device, or that asks for the key", async () => {
+it("a revoked key returns only with a request that asks for the key", async () => {
   const refusal = { code: "KEY_REVOKED", details: { device: "laptop", revoked_by_name: "founder" } };
   await hq.putDevice("laptop", device(4));
   await hq.putDevice("laptop", device(5));
   await expect(hq.putDevice("laptop", device(4))).rejects.toMatchObject(refusal);
-  await expect(hq.putDevice("other", device(4), { reinstate: false })).rejects.toMatchObject(refusal);
+  await expect(hq.putDevice("other", device(4))).rejects.toMatchObject(refusal);
   expect(await hq.putDevice("laptop", device(4), { reinstate: true })).toMatchObject({ reinstated: refusal.details });
-  expect(await hq.putDevice("other", device(5))).toMatchObject({ reinstated: refusal.details });
+  expect(await hq.putDevice("other", device(5), { reinstate: true })).toMatchObject({ reinstated: refusal.details });
 });
 
 it("a client that signs as 0.4 does uses a deleted name again, but not a revoked key", async () => {

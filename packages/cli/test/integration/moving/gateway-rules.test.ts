@@ -69,7 +69,7 @@ test("a rule as an earlier release signs it stays closed through edits, files an
   writeFileSync(office.at("old.yaml"), await office.founder.ok("compose export"));
   for (const line of [
     "access update old --ports ssh",
-    `compose apply ${office.at("old.yaml")} --yes`,
+    `compose apply ${office.at("old.yaml")} --yes --undo all`,
     "access delete old --yes",
     "rollback --yes",
   ]) {

@@ -165,23 +165,23 @@ test("a file that gives a renamed network's first name to a group or a device is
   }
 });
 
-test("a file that undoes a manual deletion or restriction names its author, and --fail-on-undo refuses it", async () => {
+test("a file that undoes a manual deletion or restriction is refused, and names its author", async () => {
   const oncall = await office.colleague("oncall");
   const file = written(base);
   for (const [command, undone] of [
-    ["access delete web --yes", "oncall deleted the rule web"],
-    ["access update web --ports tcp/80", "oncall restricted the rule web"],
+    ["access delete web --yes", /by oncall at \S+ deleted rule web/],
+    ["access update web --ports tcp/80", /by oncall at \S+ changed rule web/],
   ] as const) {
-    await office.founder.ok(`compose apply ${file} --prune --yes`);
+    await office.founder.ok(`compose apply ${file} --prune --yes --undo all`);
     await oncall.ok(command);
     const rules = await office.client.allRules();
-    const refused = await office.founder.run(`compose apply ${file} --yes --fail-on-undo`);
+    const refused = await office.founder.run(`compose apply ${file} --yes`);
     expect(refused.code).toBe(1);
-    expect(refused.stderr).toContain(undone);
-    expect(await office.founder.ok(`compose apply ${file} --dry-run`)).toContain(undone);
+    expect(refused.stderr).toMatch(undone);
+    expect(await office.founder.ok(`compose apply ${file} --dry-run`)).toMatch(undone);
     expect(await office.client.allRules()).toEqual(rules);
   }
-  await office.founder.ok(`compose apply ${file} --yes`);
+  await office.founder.ok(`compose apply ${file} --yes --undo all`);
   await oncall.ok("access update web --ports all");
   await office.founder.ok(`compose apply ${file} --fail-on-undo`);
 });

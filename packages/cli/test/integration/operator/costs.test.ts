@@ -10,7 +10,7 @@ let office: Office;
 const newKey = () => randomBytes(32).toString("base64");
 
 beforeAll(async () => {
-  office = await startOffice(2, 2);
+  office = await startOffice(2, ["10.1.0.1/24", "10.2.0.1/24"]);
   const { ok } = office.founder;
   await ok("networks add 10.2.0.0/24 --name north --peer peer-1");
   await ok(`devices add anna --peer peer-0 --public-key ${newKey()}`);
@@ -48,7 +48,7 @@ test("compose reaches a member that the configuration does not list through the 
     office.at("site.yaml"),
     `version: v1\n${peers}\nnetworks: [{name: lab, cidr: 10.3.0.0/24, peer: peer-1}]`,
   );
-  await office.founder.ok(`compose apply ${office.at("site.yaml")}`);
+  await office.founder.ok(`compose apply ${office.at("site.yaml")} --no-prune`);
   expect((await office.client.allNetworks()).map(({ name }) => name)).toContain("lab");
 });
 
@@ -129,7 +129,9 @@ test("a member that is down fails only its own steps", async () => {
 
   // The cluster may not have noticed yet that the peer is down.
   const networks = [{ name: "south", cidr: "10.4.0.0/24", peer: "peer-1" }];
-  const first = await office.founder.run(`compose apply ${fileOf({ networks, services: [service("back", 1)] })}`);
+  const first = await office.founder.run(
+    `compose apply ${fileOf({ networks, services: [service("back", 1)] })} --no-prune`,
+  );
   expect(first.code).toBe(6);
   expect(first.stdout).toMatch(/Done: 1 step\. Skipped:\n {2}create service back.*\npeer-1 is down\./);
   await office.founder.ok("networks get south");
@@ -145,7 +147,7 @@ test("a member that is down fails only its own steps", async () => {
   expect((await office.client.allServices()).map(({ name }) => name).sort()).toEqual(["moving", "out"]);
 
   const other = fileOf({ networks: [{ name: "west", cidr: "10.5.0.0/24", peer: "peer-1" }] });
-  const skipping = await office.founder.run(`compose apply ${other} --ignore-unreachable --json`);
+  const skipping = await office.founder.run(`compose apply ${other} --no-prune --ignore-unreachable --json`);
   expect([skipping.code, JSON.parse(skipping.stdout).done]).toEqual([6, []]);
-  expect(await office.founder.ok(`compose apply ${other}`)).toMatch(/Done: 1 step\..*\npeer-1 is down\./);
+  expect(await office.founder.ok(`compose apply ${other} --no-prune`)).toMatch(/Done: 1 step\..*\npeer-1 is down\./);
 });

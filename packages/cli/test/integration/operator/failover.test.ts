@@ -150,7 +150,7 @@ test("a withdrawal returns the gateway to its own key and says what it knows; a 
   expect(await said("rollback --yes")).toMatch(/create failover peer-0.*\[grants access\]/);
   await expect.poll(() => dataplane(1).deviceKey, PATIENT).toBe(ownKeys[0]);
   await withdraw();
-  expect(await said(`compose apply ${file} --yes`)).toMatch(/create failover peer-0.*\[grants access\]/);
+  expect(await said(`compose apply ${file} --yes --undo all`)).toMatch(/create failover peer-0.*\[grants access\]/);
   await expect.poll(() => dataplane(1).deviceKey, PATIENT).toBe(ownKeys[0]);
   expect((await founder.run(`compose diff ${file}`)).code).toBe(0);
   writeFileSync(file, readFileSync(file, "utf8").replace("failovers:", "failovers:\n  - { name: two, peers: peer-1 }"));

@@ -89,13 +89,14 @@ afterAll(() => office.remove());
 beforeEach(() => write(full));
 
 async function write({ network, host, device, rule, server, domain, defaults }: typeof full): Promise<void> {
-  await office.client.putNetwork("shop", network);
-  await office.client.putNetwork("own", host);
-  await office.client.putDevice("router", device, { reinstate: true });
-  await office.client.putRule("till", rule);
-  await office.client.putServer("stock", server);
-  await office.client.putDomain("corp.example", domain);
-  await office.client.putDeviceDefaults(defaults);
+  const client = office.clientFor("dashboard");
+  await client.putNetwork("shop", network);
+  await client.putNetwork("own", host);
+  await client.putDevice("router", device, { reinstate: true });
+  await client.putRule("till", rule);
+  await client.putServer("stock", server);
+  await client.putDomain("corp.example", domain);
+  await client.putDeviceDefaults(defaults);
 }
 
 async function read() {
@@ -114,7 +115,7 @@ async function read() {
 
 /** Removes every optional field, so that a later step has to bring all of them back. */
 async function strip(): Promise<void> {
-  const { client } = office;
+  const client = office.clientFor("dashboard");
   await client.deleteRule("till");
   await client.putDomain("corp.example", { to: ["10.1.0.6"] });
   await client.putServer("stock", { addresses: ["10.1.0.11"] });
@@ -165,7 +166,7 @@ test("an export brings every field back", async () => {
   await office.founder.ok(`compose export --out ${file}`);
   await office.founder.ok(`compose diff ${file}`);
   await strip();
-  await office.founder.ok(`compose apply ${file} --yes`);
+  await office.founder.ok(`compose apply ${file} --yes --undo all`);
   expect(await read()).toMatchObject(full);
 });
 
@@ -224,7 +225,7 @@ test("only an explicit never removes a rule's expiry, and the removal grants acc
   expect(stdout + stderr).toContain("grants access");
   expect(await expiry()).toBeUndefined();
   await client.putRule("till", full.rule);
-  await founder.ok(`compose apply ${file} --yes`);
+  await founder.ok(`compose apply ${file} --yes --undo all`);
   expect(await expiry()).toBeUndefined();
 });
 

@@ -183,7 +183,7 @@ describe("a help desk asks a peer that is not the devices' gateway", () => {
       stderr: "",
     });
     await change("access delete hq-to-laptop --yes");
-    expect(await office.founder.ok(`compose apply ${file} --yes`)).not.toMatch(/opens/i);
+    expect(await office.founder.ok(`compose apply ${file} --yes --undo all`)).not.toMatch(/opens/i);
     expect((await office.client.allRules()).map(({ name }) => name)).toContain("hq-to-laptop");
     expect(await office.client.getDevice("laptop")).toMatchObject({ is_expired: true });
   });

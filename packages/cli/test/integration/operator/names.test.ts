@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 
 let office: Office;
 beforeAll(async () => {
-  office = await startOffice(2, 2);
+  office = await startOffice(2, ["10.1.0.1/24", "192.168.7.1/24"]);
   const peer_ids = [office.cluster.at(1).made.peer_id];
   await office.client.putNetwork("shop", { cidr: "192.168.7.0/24", as: "10.7.0.0/24", peer_ids, groups: ["shops"] });
 });

@@ -129,17 +129,15 @@ describe("devices", () => {
     });
   });
 
-  test("--public-key reinstates a key, and says when and by whom it was revoked", async () => {
+  test("a revoked key needs --reinstate, and the refusal says when and by whom it was revoked", async () => {
     const { public_key } = await add("phone");
-    const warning = /this key of phone was revoked at \d{4}-\S+ by founder/;
+    const key = `--public-key=${wireguardKeyText(public_key)}`;
+    const refusal = /this key of the device phone was revoked at \d{4}-\S+ by founder/;
     await founder.ok("devices update phone --new-key");
-    expect((await founder.run(`devices update phone --public-key=${wireguardKeyText(public_key)}`)).stderr).toMatch(
-      warning,
-    );
+    expect((await founder.run(`devices update phone ${key}`)).stderr).toMatch(refusal);
     await founder.ok("devices delete phone --yes");
-    expect(
-      (await founder.run(`devices add other --peer peer-0 --public-key=${wireguardKeyText(public_key)}`)).stderr,
-    ).toMatch(warning);
+    expect((await founder.run(`devices add other --peer peer-0 ${key}`)).stderr).toMatch(refusal);
+    await founder.ok(`devices add other --peer peer-0 ${key} --reinstate`);
     expect(await office.client.allDevices()).toMatchObject([{ name: "other", public_key }]);
   });
 
@@ -164,7 +162,7 @@ describe("devices", () => {
     for (const [line, text] of Object.entries(refusals))
       expect((await founder.run(`devices ${line}`)).stderr).toContain(text);
     await founder.ok(
-      `devices add kiosk --peer peer-0 --address ${address} --public-key=${wireguardKeyText(public_key)}`,
+      `devices add kiosk --peer peer-0 --address ${address} --public-key=${wireguardKeyText(public_key)} --reinstate`,
     );
   });
 });

@@ -44,7 +44,7 @@ const SAMPLES: Record<ResourceType, Sample> = {
   },
   revoked_key: { command: "devices delete lost", effects: { locked_out: [{ device: "lost" }] } },
   delegation: {
-    command: `sign-in setup --issuer ${provider.issuer} --client-id arctic --public-client --peer north-0 --page-url https://vpn.example --group staff=* --group finance=cn=Finance`,
+    command: `sign-in setup --issuer ${provider.issuer} --client-id arctic --public-client --peer north-0 --page-url https://vpn.example --group staff=Staff --group finance=cn=Finance`,
     effects: opening("people in staff"),
   },
   block: { command: `people block ${PERSON}`, lift: `people unblock ${PERSON}` },
@@ -121,7 +121,7 @@ test.each(RESOURCE_TYPES)("a command, the API, a file and a rollback agree about
   expect((await north.at(0).client.checkChanges(changes)).effects).toEqual(effects);
   expect((await json("rollback --dry-run")).effects).toEqual(effects);
   expect((await json(`compose apply ${file} --prune --dry-run`)).access).toMatchObject(effects);
-  await ok(`compose apply ${file} --prune --yes`);
+  await ok(`compose apply ${file} --prune --yes --undo all`);
   expect(contentOf(await read())).toEqual(contentOf(after));
 });
 
