@@ -25,7 +25,7 @@ import { OPERATIONS, type OperationName, type QueryOf, type ReplyOf } from "./sc
 import type { DeviceState } from "./schema/report.ts";
 import type { Conflict, RevokedKey } from "./schema/revocation.ts";
 import type { Rule, RuleInput } from "./schema/rule.ts";
-import type { Service } from "./schema/service.ts";
+import type { PlannedService, Service } from "./schema/service.ts";
 import { signInMethods } from "./sign-in.ts";
 import { changeSetRequestSchema, signSet, statementsOf, statementsOfSet } from "./signing/change-set.ts";
 import { grantOf, grantOfWhole, withApproval } from "./signing/service-grant.ts";
@@ -161,9 +161,15 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
     /**
      * Validates changes as `applyChanges` does, returns their effects, and stores nothing.
      * @param joining hosts that are not members yet, but will be before the changes are applied
+     * @param services services that the caller will change or delete before the changes are applied
      */
-    checkChanges: (changes: readonly PolicyChange[], { joining }: { readonly joining?: readonly PeerId[] } = {}) =>
-      call("checkChanges", { body: { changes, joining } }),
+    checkChanges: (
+      changes: readonly PolicyChange[],
+      {
+        joining,
+        services,
+      }: { readonly joining?: readonly PeerId[]; readonly services?: readonly PlannedService[] } = {},
+    ) => call("checkChanges", { body: { changes, joining, services: services?.length ? services : undefined } }),
 
     listNetworks: (query: QueryOf<"listNetworks"> = {}) => call("listNetworks", { query }),
     /** All pages of `listNetworks`. */

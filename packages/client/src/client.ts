@@ -66,6 +66,18 @@ export function createClient(options: ClientOptions) {
   return clientOver(new HttpSession(options), { peer: options.peer, idempotencyKey: undefined });
 }
 
+interface UndoOptions {
+  /**
+   * The ids of others' deletions and restrictions that a write of a service may undo, or `all`. Any other such change is
+   * refused with `UNDOES_CHANGES`. A 0.8 agent refuses this option.
+   */
+  readonly undo?: readonly string[] | undefined;
+}
+
+function undoQuery({ undo = [] }: UndoOptions = {}) {
+  return { undo: undo.join(",") || undefined };
+}
+
 function clientOver(session: HttpSession, extra: CallHeaders) {
   const call = <N extends OperationName>(name: N, parts: Parts = {}): Promise<ReplyOf<N>> =>
     session.call(OPERATIONS[name], parts, NEVER_RELAYED.has(name) ? { ...extra, peer: undefined } : extra) as Promise<
@@ -228,22 +240,26 @@ function clientOver(session: HttpSession, extra: CallHeaders) {
         (page) => page.services,
       ),
     getService: (serviceId: ServiceId) => call("getService", { params: { service_id: serviceId } }),
-    /** The source defaults to the answering peer. */
     /** Says what a new service would open beyond the rules. Changes nothing. */
     checkService: (body: BodyOf<"checkService">) => call("checkService", { body }),
-    createService: async (body: BodyOf<"createService">) => {
+    /** The source defaults to the answering peer. */
+    createService: async (body: BodyOf<"createService">, options?: UndoOptions) => {
       // The signed request has to name the source, or a relaying peer could have another peer create the service.
       const source_peer_id = body.source_peer_id ?? extra.peer ?? (await session.answeringPeer());
-      return approved("createService", { body: { ...body, source_peer_id } });
+      return approved("createService", { query: undoQuery(options), body: { ...body, source_peer_id } });
     },
-    updateService: (serviceId: ServiceId, body: BodyOf<"updateService">) =>
-      approved("updateService", { params: { service_id: serviceId }, body }),
+    updateService: (serviceId: ServiceId, body: BodyOf<"updateService">, options?: UndoOptions) =>
+      approved("updateService", { query: undoQuery(options), params: { service_id: serviceId }, body }),
 
     listRoutes: (serviceId: ServiceId) => call("listRoutes", { params: { service_id: serviceId } }),
-    addRoutes: (serviceId: ServiceId, body: BodyOf<"addRoutes">) =>
-      approved("addRoutes", { params: { service_id: serviceId }, body }),
-    updateRoute: (serviceId: ServiceId, routeId: number, body: BodyOf<"updateRoute">) =>
-      approved("updateRoute", { params: { service_id: serviceId, route_id: routeId }, body }),
+    addRoutes: (serviceId: ServiceId, body: BodyOf<"addRoutes">, options?: UndoOptions) =>
+      approved("addRoutes", { query: undoQuery(options), params: { service_id: serviceId }, body }),
+    updateRoute: (serviceId: ServiceId, routeId: number, body: BodyOf<"updateRoute">, options?: UndoOptions) =>
+      approved("updateRoute", {
+        query: undoQuery(options),
+        params: { service_id: serviceId, route_id: routeId },
+        body,
+      }),
     deleteRoute: (serviceId: ServiceId, routeId: number) =>
       approved("deleteRoute", { params: { service_id: serviceId, route_id: routeId } }),
 

@@ -20,6 +20,7 @@ export { emptyDraft } from "./changes/empty-draft.ts";
 export { etagFor, etagOfDefaults, existing, type Requested } from "./changes/items.ts";
 export type { ChangeScene, Planned } from "./changes/planned.ts";
 export { revocationOf } from "./changes/reopenings.ts";
+export { checkServiceWrite } from "./changes/service-writes.ts";
 export { etagOfDelegation, termsOf } from "./changes/sign-in.ts";
 export { isSameValue, knowledgeFor, needsWrite, recordsFor } from "./changes/statements.ts";
 export { firstMismatch, type Unsigned, unsignedSetOf } from "./changes/unsigned-set.ts";
@@ -54,7 +55,7 @@ export {
   twinsOf,
 } from "./records/gateway-record.ts";
 export { type HostPort, hostPortText, type LinkEnd, parseHostPort } from "./records/host-port.ts";
-export { bodyOf, heldServices, liveServices, type ServiceRecord } from "./records/live-services.ts";
+export { bodyOf, heldServices, liveService, liveServices, type ServiceRecord } from "./records/live-services.ts";
 export { servesDashboard } from "./records/peer-fields.ts";
 export { plannedPolicyOf, policyOf } from "./records/policy-cache.ts";
 export { serviceTermsOf } from "./records/service-openings.ts";

@@ -23,6 +23,7 @@ export {
 } from "./history/closings.ts";
 export { rollbackPlan } from "./history/rollback-plan.ts";
 export { type Described, sentenceOf } from "./history/sentences.ts";
+export { serviceClosings, undoAfter } from "./history/service-closings.ts";
 export {
   addressesByGateway,
   faultsOfDomain,
@@ -48,6 +49,7 @@ export {
   withoutAbsentDevices,
 } from "./plan/revoked-keys.ts";
 export { addressBesideRouter, DEVICE_RANGE, masqueradeOffer, routerDestinations } from "./plan/router-routes.ts";
+export { plannedServices, stepsBeforePolicy } from "./plan/service-steps.ts";
 export {
   changeOfStep,
   changesOf,

@@ -8,7 +8,7 @@ import {
   type RouteInput,
   type Service,
 } from "@arctic/client";
-import { compact } from "@arctic/client/schema";
+import { compact, type PlannedService } from "@arctic/client/schema";
 import { effectWarnings, NO_EFFECTS, resourceOf } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
@@ -26,8 +26,12 @@ export const dryRunFlags = {
 };
 
 /** Lets the agent check the changes, and returns their effects. Throws the agent's refusal. */
-export async function effectsOf(client: Client, changes: readonly PolicyChange[]): Promise<ChangeEffects> {
-  return (await client.checkChanges(changes, { joining: [FUTURE_PEER] })).effects;
+export async function effectsOf(
+  client: Client,
+  changes: readonly PolicyChange[],
+  services: readonly PlannedService[] = [],
+): Promise<ChangeEffects> {
+  return (await client.checkChanges(changes, { joining: [FUTURE_PEER], services })).effects;
 }
 
 /**

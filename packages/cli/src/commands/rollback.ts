@@ -11,6 +11,7 @@ import {
   gapAt,
   type HistoryEntry,
   othersChanges,
+  plannedServices,
   type RollbackPoint,
   rollbackPlan,
   undoneFrom,
@@ -71,7 +72,7 @@ export default class Rollback extends ClusterCommand {
     const revokedKeys = await client.allRevokedKeys();
     const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target });
     const details = detailsOf(steps, present);
-    const effects = await effectsOf(client, changesOf(steps)).catch((error: unknown) => {
+    const effects = await effectsOf(client, changesOf(steps), plannedServices(steps)).catch((error: unknown) => {
       if (!(error instanceof ApiError)) throw error;
       warn([`the agent would refuse this rollback: ${error.message}`]);
       return undefined;

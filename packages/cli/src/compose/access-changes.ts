@@ -1,7 +1,7 @@
 /** Turns a plan's access steps into a change set, and lets the agent validate it before anything changes. */
 
 import { ApiError } from "@arctic/client";
-import { changesOf, groupsIn, type Step, withPeersMapped } from "@arctic/controlplane";
+import { changesOf, groupsIn, plannedServices, type Step, withPeersMapped } from "@arctic/controlplane";
 import type { PeerId } from "@arctic/core";
 import { isId } from "@arctic/core";
 import { observedState } from "../access/observe.ts";
@@ -9,7 +9,7 @@ import { Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import type { SessionFlags } from "../session/session.ts";
 import { memberClosings } from "./member-closings.ts";
-import type { Plan } from "./plan.ts";
+import { type Plan, plannerStepOf } from "./plan.ts";
 import { type AccessStep, isAccessStep } from "./policy/plan.ts";
 import type { Prepared } from "./prepare.ts";
 import { accessFrom, prepare } from "./prepare.ts";
@@ -39,7 +39,9 @@ export async function checkedPlan({ compose, hub, observed, plan }: Prepared): P
     idByName.set(name, id);
   }
   const changes = changesOf(steps.map((step) => withPeerIds(step, (name) => idByName.get(name) as PeerId)));
-  const { undoes, effects } = await hub.client.checkChanges(changes, { joining }).catch(refused);
+  const possible = plan.steps.filter((step) => !plan.blocked.has(step));
+  const services = plannedServices(possible.flatMap((step) => plannerStepOf(step, observed) ?? []));
+  const { undoes, effects } = await hub.client.checkChanges(changes, { joining, services }).catch(refused);
   // The agent cuts long lists off, and the plan has the whole access.
   const { opens, closes } = effects.is_truncated ? plan.access : effects;
   return { ...plan, undoes: [...undoes, ...ofMembers], access: { ...plan.access, ...effects, opens, closes } };

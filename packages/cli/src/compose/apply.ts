@@ -2,6 +2,7 @@ import { ApiError, type Client, ConnectionError, type Peer, type Service } from 
 import { changesOf, titleOf } from "@arctic/controlplane";
 import type { License } from "@arctic/core";
 import { observeAccess } from "../access/observe.ts";
+import { undoing } from "../history/undo.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost, explainOwnLicense } from "../session/bootstrap.ts";
 import { failureFromClient } from "../session/client-failure.ts";
@@ -100,8 +101,12 @@ class PlanRunner {
       store.save(this.#hub.cluster, "make_current");
     for (const step of joins) await this.#attempt([step], () => this.#do(step));
     if (joins.length > 0) await this.#wait("every peer knows every other", () => this.#missingPeers());
+    // The plan lists a service's step before the change set only if the set depends on the step.
+    const early = rest.slice(0, Math.max(0, rest.findIndex(isAccessStep))).filter(isServiceStep);
+    for (const step of early) await this.#attempt([step], () => this.#do(step));
     await this.#applyAccess(rest.filter(isAccessStep));
-    for (const step of rest) if (!isAccessStep(step)) await this.#attempt([step], () => this.#do(step));
+    for (const step of rest)
+      if (!isAccessStep(step) && !early.includes(step)) await this.#attempt([step], () => this.#do(step));
     if (rest.length > 0) await this.#wait("every peer holds the new state", () => this.#missingServices());
     await this.#savePeers();
     // Close the APIs last, and the hub's at the very end: an internal peer refuses requests, and the hub relays them.
@@ -157,7 +162,9 @@ class PlanRunner {
         const { service } = step;
         const ids = { source: this.#idOf(service.source_peer), target: this.#idOf(service.target_peer) };
         const client = await this.#ownerClient(service.source_peer);
-        await client.ifNew().createService(serviceBody(service, ids));
+        await undoing(this.#options.undo, (options) =>
+          client.ifNew().createService(serviceBody(service, ids), options),
+        );
         return;
       }
       case "update_service": {
@@ -165,7 +172,9 @@ class PlanRunner {
         const { follows_rules, ...change } = serviceChange(step.service, this.#idOf(step.service.target_peer));
         // A 0.8 source peer refuses this field, so send it only if it changes.
         const rules = follows_rules === step.current.follows_rules ? {} : { follows_rules };
-        await client.ifMatch(step.current.etag).updateService(step.id, { ...change, ...rules });
+        await undoing(this.#options.undo, (options) =>
+          client.ifMatch(step.current.etag).updateService(step.id, { ...change, ...rules }, options),
+        );
         return;
       }
       case "delete_service": {

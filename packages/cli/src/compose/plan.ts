@@ -1,8 +1,16 @@
 import type { CreateService, Peer, RouteInput, Service, UndoneChange, UpdatePeer, UpdateService } from "@arctic/client";
-import { peerGrants, peersIn, type ServiceTerms, serviceGrants } from "@arctic/controlplane";
+import {
+  type Step as PlannerStep,
+  peerGrants,
+  peersIn,
+  type ServiceTerms,
+  serviceGrants,
+  stepsBeforePolicy,
+  subjectOf,
+} from "@arctic/controlplane";
 import { hostPortReader } from "@arctic/core/readers";
 import type { ObservedAccess } from "../access/observe.ts";
-import { type AccessPlan, type AccessStep, planAccess } from "./policy/plan.ts";
+import { type AccessPlan, type AccessStep, isAccessStep, planAccess } from "./policy/plan.ts";
 import { type Compose, type ComposePeer, type ComposeService, serviceFields } from "./schema.ts";
 
 /** The state of a peer in the file before the first change. */
@@ -112,6 +120,12 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
   const bootstraps = compose.peers
     .filter(({ name }) => stateOf(name).type === "not_bootstrapped")
     .sort((a, b) => Number(b.name === founder) - Number(a.name === founder));
+  const policySteps = accessSteps.filter(isPossible);
+  const ofServices = [...services, ...(isPruning && !compose.omitsServices ? pruned : [])];
+  const early = stepsBeforePolicy(
+    [...policySteps, ...ofServices].flatMap((step) => plannerStepOf(step, observed) ?? []),
+  );
+  const isEarly = (step: Step) => "id" in step && early.some(({ present }) => present?.id === step.id);
   const steps: Step[] = [
     ...bootstraps.map(
       (peer): Step => ({
@@ -123,9 +137,9 @@ export function composePlan(compose: Compose, observed: Observed, { isPruning = 
     ),
     ...joining.map((peer): Step => ({ type: "add", peer: peer.name, address: peer.address })),
     ...peerUpdates.filter((step) => !closesApi(step)),
-    ...accessSteps.filter(isPossible),
-    ...services,
-    ...(isPruning && !compose.omitsServices ? pruned : []),
+    ...ofServices.filter(isEarly),
+    ...policySteps,
+    ...ofServices.filter((step) => !isEarly(step)),
     // These steps come last, because a peer whose `api_access` is `internal` refuses further requests from the CLI.
     ...peerUpdates.filter(closesApi),
   ];
@@ -303,6 +317,21 @@ export function termsOf(service: ComposeService, observed: Observed): ServiceTer
     target_peer_id: idOrName(service.target_peer),
     follows_rules: service.follows_rules ?? current?.follows_rules ?? true,
   };
+}
+
+/** Returns a step in the planner's form, or `undefined` if it changes no settings of an existing peer, a service or the policy. */
+export function plannerStepOf(step: Step, observed: Observed): PlannerStep | undefined {
+  if (isAccessStep(step)) return step.step;
+  if (step.type === "create_service" || step.type === "update_service") {
+    const present = step.type === "update_service" ? subjectOf("service", step.current) : undefined;
+    return { type: "service", present, wanted: subjectOf("service", termsOf(step.service, observed)).settings };
+  }
+  if (step.type === "delete_service") return { type: "service", present: subjectOf("service", step) };
+  if (step.type !== "update_peer") return undefined;
+  const seen = observed.peerByName.get(step.peer);
+  if (seen?.type !== "member") return undefined;
+  const present = subjectOf("peer", seen.peer);
+  return { type: "peer", present, wanted: { ...present.settings, ...step.change } };
 }
 
 /** The existing service with the same name and source peer. */

@@ -9,11 +9,12 @@ import {
   type UpdatePeer,
   type UpdateService,
 } from "@arctic/client";
-import { changesOf, isPolicyStep, requestOf, type Step, stepText } from "@arctic/controlplane";
+import { changesOf, isPolicyStep, requestOf, type Step, stepsBeforePolicy, stepText } from "@arctic/controlplane";
 import { EXIT, Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
+import { undoing } from "./undo.ts";
 
 export interface Outcome {
   readonly done: readonly string[];
@@ -22,7 +23,7 @@ export interface Outcome {
 }
 
 /**
- * Runs the steps: those about networks, devices and rules as one change set, and then the others. A step fails if its
+ * Runs the steps: those about networks, devices and rules as one change set, and each other step by itself. A step fails if its
  * subject has changed since it was read. Throws a Failure that lists the completed steps.
  * @param again the command that continues after a failure
  * @param undo the ids of the changes that the steps may undo
@@ -50,9 +51,14 @@ export async function carryOut(
     say(texts.map((text) => `  ✓  ${text}`).join("\n"));
   };
   const ofPolicy = steps.filter(isPolicyStep).map((step) => ({ text: textOf(step) }));
+  const first = stepsBeforePolicy(steps);
+  const sendEach = async (some: readonly Step[]) => {
+    for (const step of some)
+      await attempt([{ text: textOf(step) }], () => send(client.ifMatch(step.present?.etag), step, undo));
+  };
+  await sendEach(first);
   if (ofPolicy.length > 0) await attempt(ofPolicy, () => client.applyChanges(changesOf(steps), { undo }));
-  for (const step of steps.filter((one) => !isPolicyStep(one)))
-    await attempt([{ text: textOf(step) }], () => send(client.ifMatch(step.present?.etag), step));
+  await sendEach(steps.filter((step) => !isPolicyStep(step) && !first.includes(step)));
   if (skipped.length > 0) {
     say(`The steps marked ✗ need a peer that cannot be reached. When it is back, run: ${again}`);
     process.exitCode = EXIT.partial;
@@ -66,12 +72,14 @@ function failureAfter(error: unknown, done: readonly string[], next: string): un
   return new Failure(failure.exitCode, failure.code, failure.message, { next, details: { done } });
 }
 
-function send(client: Client, step: Step): Promise<unknown> {
+function send(client: Client, step: Step, undo: readonly string[]): Promise<unknown> {
   const { type, present } = step;
   const { id, body } = requestOf(step);
   if (type === "peer") return client.updatePeer(id as Peer["id"], body as UpdatePeer);
   if (body === undefined) return client.deleteService(id as Service["id"]);
-  return present === undefined
-    ? client.ifNew().createService(body as CreateService)
-    : client.updateService(id as Service["id"], body as UpdateService);
+  return undoing(undo, (options) =>
+    present === undefined
+      ? client.ifNew().createService(body as CreateService, options)
+      : client.updateService(id as Service["id"], body as UpdateService, options),
+  );
 }

@@ -7,6 +7,7 @@ import { deviceInputSchema, deviceOperations, deviceSettingsSchema, failoverOper
 import { dnsName, domainInputSchema, nameOperations, serverInputSchema } from "./names.ts";
 import { networkInputSchema } from "./network.ts";
 import { ruleInputSchema } from "./rule.ts";
+import { plannedServiceSchema } from "./service.ts";
 import { blockInputSchema, delegationInputSchema, personId } from "./sign-in.ts";
 
 /** The most changes in one set. */
@@ -177,6 +178,8 @@ export const changeSetOperations = {
     body: z.strictObject({
       changes: policyChangesSchema,
       joining,
+      /** The services that the caller will change or delete before it applies the set. */
+      services: z.array(z.unknown()).max(MAX_CHANGES).pipe(z.array(plannedServiceSchema)).optional(),
       /** Has no effect. The CLI of 0.8 sends it. */
       revision: instant.optional(),
     }),

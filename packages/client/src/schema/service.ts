@@ -148,6 +148,22 @@ export const updateServiceSchema = z.strictObject({
 });
 export type UpdateService = z.infer<typeof updateServiceSchema>;
 
+/** The settings that a service will have. A service that will be deleted has no routes and no interface. */
+export const plannedServiceSchema = z.strictObject({
+  id: serviceId,
+  follows_rules: z.boolean(),
+  requires_interface: z.boolean(),
+  routes: z.array(routeSchema.pick({ source_cidr: true, dest_cidr: true })).max(LIMITS.routesPerService),
+});
+export type PlannedService = z.infer<typeof plannedServiceSchema>;
+
+const undoQuery = z.strictObject({
+  undo: z
+    .string()
+    .optional()
+    .describe("The ids of the deletions and restrictions that the write may undo, separated by commas, or `all`"),
+});
+
 const oneService = z.strictObject({ service_id: serviceId });
 const oneRoute = z.strictObject({ service_id: serviceId, route_id: z.coerce.number().int().min(1) });
 
@@ -180,6 +196,7 @@ export const serviceOperations = {
     effect: "write",
     condition: "IfNoneMatch",
     summary: "Creates a service on its source peer; relayed to it",
+    query: undoQuery,
     body: createServiceSchema,
     reply: serviceSchema,
     status: 201,
@@ -203,6 +220,7 @@ export const serviceOperations = {
     condition: "IfMatch",
     summary: "Changes a service; relayed to its source peer",
     params: oneService,
+    query: undoQuery,
     body: updateServiceSchema,
     reply: serviceSchema,
   },
@@ -238,6 +256,7 @@ export const serviceOperations = {
     condition: "IfMatch",
     summary: "Adds routes to a service",
     params: oneService,
+    query: undoQuery,
     body: addRoutesSchema,
     reply: addedRoutesSchema,
     status: 201,
@@ -251,6 +270,7 @@ export const serviceOperations = {
     condition: "IfMatch",
     summary: "Replaces a route",
     params: oneRoute,
+    query: undoQuery,
     body: routeInputSchema,
     reply: routeSchema,
   },

@@ -1,6 +1,6 @@
 /** Gives the planner this peer's state, and the facts for the effects that only an agent knows. */
 
-import type { PolicyChange } from "@arctic/client/schema";
+import type { PlannedService, PolicyChange } from "@arctic/client/schema";
 import { type ChangeEffects, MAX_EFFECTS } from "@arctic/client/schema";
 import type { AnyDevice, Policy } from "@arctic/core/access";
 import { networksOfDevice } from "@arctic/core/access";
@@ -14,7 +14,7 @@ import { stepsOfChanges } from "../plan/change-steps.ts";
 import { effects } from "../plan/effects.ts";
 import type { Step } from "../plan/planner.ts";
 import { listsOf } from "../records/policy-cache.ts";
-import { liveTerms } from "../records/service-openings.ts";
+import { liveTerms, plannedTerms } from "../records/service-openings.ts";
 import type { RecordView } from "../records/view.ts";
 import { accessIn, connectable } from "../resources/access.ts";
 import { delegationFrom } from "../resources/delegation.ts";
@@ -45,15 +45,20 @@ export function stepsOfPlan(present: State, planned: readonly Planned[]): Step[]
   return stepsOfChanges(present, changes);
 }
 
-export function effectsAt(peer: RecordView, before: State, after: State, now: number): ChangeEffects {
+export function effectsAt(
+  peer: RecordView,
+  before: State,
+  after: State,
+  now: number,
+  planned: readonly PlannedService[] = [],
+): ChangeEffects {
   const enrolledIn = memoized((state: State) => enrolledDevicesIn(peer, state, now));
-  const services = liveTerms(peer);
   const all = effects(before, after, {
     now,
     limit: MAX_EFFECTS + 1,
     gateways: gatewaysIn(peer.planSource()),
     pingsGateways: peer.policy.pingsGateways,
-    services: { before: services, after: services },
+    services: { before: liveTerms(peer), after: plannedTerms(peer, planned) },
     enrolledIn,
     outdatedFilesIn: (state) => outdatedFilesIn(peer, state, enrolledIn(state), now),
   });

@@ -1,6 +1,6 @@
 /** The types that the planners of networks, devices, failovers and rules share. */
 
-import type { Change, PolicyChange } from "@arctic/client/schema";
+import type { Change, PlannedService, PolicyChange } from "@arctic/client/schema";
 import type { SigningFacts } from "@arctic/client/signing";
 import type { PeerId } from "@arctic/core";
 import type { Device, Policy } from "@arctic/core/access";
@@ -14,6 +14,8 @@ import type { Draft } from "../resources/draft.ts";
 export interface ChangeScene {
   readonly peer: RecordView;
   readonly policy: Policy;
+  /** The services that the caller will change before it applies the set. Only a check has any. */
+  readonly services?: readonly PlannedService[] | undefined;
   /** The hosts that have an open ticket. */
   readonly invited: () => ReadonlySet<string>;
   /** The hosts that count as members although they have not joined yet. */

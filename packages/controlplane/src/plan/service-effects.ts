@@ -1,11 +1,12 @@
 /** Says in lines what services open beyond the rules, and how a change of networks or devices alters that. Pure. */
 
-import { type AccessDifference, contains, overlaps, type Site } from "@arctic/core/access";
+import { type AccessDifference, contains, type Site } from "@arctic/core/access";
 import { type Cidr, formatCidr } from "@arctic/core/cidr";
 import { diversionsBy } from "../records/service-diversions.ts";
 import {
   formsOf,
   isAt,
+  isAtEnd,
   isGoverned,
   liveTerms,
   type Named,
@@ -117,11 +118,11 @@ function linesOf(
 function partsOf(end: Cidr, side: Side, service: ServiceTerms, states: readonly Named[]): Part[] {
   const peer = peerAt(side, service);
   const isAround = (site: Site) => formsOf(site, peer).some((cidr) => contains(cidr, end));
-  const isPart = (site: Site) =>
-    !site.isInternet && (isAt(site, peer) ? formsOf(site, peer).some((cidr) => overlaps(cidr, end)) : isAround(site));
   const sitesByState = states.map((named) => {
     const hasDevices = namesDevices(end, named);
-    const sites = named.access.networks.filter((site) => (hasDevices || site.device === undefined) && isPart(site));
+    const sites = named.access.networks.filter(
+      (site) => (hasDevices || site.device === undefined) && isAtEnd(site, end, peer),
+    );
     // A network keeps its real addresses when it is mapped.
     return new Map(sites.map((site) => [isAt(site, peer) ? site.cidr : formatCidr(site.addresses), site]));
   });

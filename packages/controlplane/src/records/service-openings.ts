@@ -5,6 +5,7 @@
  * - A service that follows the rules opens only connections with an end outside the named networks and devices.
  */
 
+import type { PlannedService } from "@arctic/client/schema";
 import type { LiveRecord, ServiceBody } from "@arctic/core";
 import { type Access, atItsSite, contains, overlaps, type Policy, type Site, usualRange } from "@arctic/core/access";
 import { type Cidr, formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
@@ -64,6 +65,13 @@ export function liveTerms(peer: RecordView): readonly ServiceTerms[] {
   const terms = liveServices(peer).map((record) => serviceTermsOf(policy, record));
   termsByPolicy.set(policy, { hashes, terms });
   return terms;
+}
+
+/** Returns the terms of all live services, as they will be after the planned changes. */
+export function plannedTerms(peer: RecordView, planned: readonly PlannedService[]): readonly ServiceTerms[] {
+  if (planned.length === 0) return liveTerms(peer);
+  const byId = new Map<string, PlannedService>(planned.map((service) => [service.id, service]));
+  return liveServices(peer).map((record) => ({ ...serviceTermsOf(peer.policy, record), ...byId.get(record.id) }));
 }
 
 const namedByAccess = new WeakMap<Access, Named>();
@@ -135,7 +143,13 @@ export function formsOf(site: Site, peer: string): Cidr[] {
   return isMappedHere ? [site.addresses, atItsSite(site.addresses, site)] : [site.addresses];
 }
 
-function governedAt(side: Side, service: ServiceTerms, { access, deviceRanges }: Named): Cidr[] {
+/** Whether a network has addresses of one end of a route: it overlaps the end at the end's peer, or contains the end. */
+export function isAtEnd(site: Site, end: Cidr, peer: string): boolean {
+  const matches = isAt(site, peer) ? overlaps : contains;
+  return !site.isInternet && formsOf(site, peer).some((cidr) => matches(cidr, end));
+}
+
+export function governedAt(side: Side, service: ServiceTerms, { access, deviceRanges }: Named): Cidr[] {
   const lans = access.networks.filter((site) => site.device === undefined && isGoverned(site, side, service));
   return [...deviceRanges, ...lans.flatMap((site) => formsOf(site, peerAt(side, service)))];
 }

@@ -100,3 +100,11 @@ export function networkGrants(before: Network | undefined, after: Network, { rul
   const selections = isWider ? rules.flatMap(({ from, to }) => [...from, ...to]) : [];
   return selections.some(({ networks }) => networks.some(({ name }) => name === after.name));
 }
+
+/** Whether a network loses addresses. @param after `undefined` if the network is deleted */
+export function dropsAddresses(
+  before: { readonly cidr?: unknown },
+  after: { readonly cidr?: unknown } | undefined,
+): boolean {
+  return after === undefined || !covers(after.cidr, before.cidr);
+}

@@ -1,6 +1,7 @@
 /** Shows what a change will do. The agent computes the effects, as it does for the CLI. */
 
 import type { PolicyChange } from "@arctic/client";
+import type { PlannedService } from "@arctic/client/schema";
 import { effectWarnings } from "@arctic/controlplane";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
@@ -10,8 +11,18 @@ import type { TypedForm } from "./typed-form.ts";
 import { typedForm } from "./typed-form.ts";
 
 /** Returns the effects of the changes, one in each line. Throws the agent's refusal. */
-export async function effectsOf(...changes: readonly PolicyChange[]): Promise<string[]> {
-  const { effects } = await request("POST", "/v1/access/changes/check", { body: { changes } });
+export function effectsOf(...changes: readonly PolicyChange[]): Promise<string[]> {
+  return effectsAfter([], changes);
+}
+
+/** Like {@link effectsOf}, for changes that follow the planned changes of services. */
+export async function effectsAfter(
+  services: readonly PlannedService[],
+  changes: readonly PolicyChange[],
+): Promise<string[]> {
+  const { effects } = await request("POST", "/v1/access/changes/check", {
+    body: { changes, services: services.length > 0 ? services : undefined },
+  });
   if (effects === undefined) return [];
   const lines = [
     ...effectWarnings(effects),

@@ -10,19 +10,22 @@ import {
   findGap,
   type HistoryEntry,
   isPolicyStep,
+  plannedServices,
   requestOf,
   resourceOf,
   rollbackPlan,
   type Step,
   stateOf,
+  stepsBeforePolicy,
+  undoAfter,
   withGrantMark,
   withMembers,
 } from "@arctic/controlplane";
-import { readPages, request, unchangedSince } from "../api/request.ts";
+import { RequestError, readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
 import { readCurrentState } from "../state/live.ts";
-import { effectsOf } from "./effects.tsx";
+import { effectsAfter } from "./effects.tsx";
 
 const SHOWN_EFFECTS = 10;
 
@@ -54,11 +57,15 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
   const entries = entriesOf(changes);
   const act = async (): Promise<void> => {
     const batch = createBatch("rollback");
-    const body = { changes: set, undo: entries.map(({ id }) => id) };
+    const undo = entries.map(({ id }) => id);
+    const body = { changes: set, undo };
+    const first = stepsBeforePolicy(steps);
+    for (const step of first) await sendUndoing(step, batch, undo);
     if (set.length > 0) await request("POST", "/v1/access/changes", { headers: { "x-arctic-batch": batch }, body });
-    for (const step of steps.filter((one) => !isPolicyStep(one))) await send(step, batch);
+    for (const step of steps.filter((one) => !isPolicyStep(one) && !first.includes(one)))
+      await sendUndoing(step, batch, undo);
   };
-  const effects = set.length === 0 ? [] : await effectsOf(...set);
+  const effects = set.length === 0 ? [] : await effectsAfter(plannedServices(steps), set);
   const details = detailsOf(steps, present);
   const granting = details.filter(({ grants_access }) => grants_access);
   return {
@@ -107,12 +114,21 @@ function historyOf({ id }: Peer): Promise<History | undefined> {
   return request("GET", "/v1/history?limit=1000", { peer: id }).catch(() => undefined);
 }
 
+/** Sends a step, and sends it again with the ids of the named changes if the source peer asks for them. */
+function sendUndoing(step: Step, batch: string, named: readonly string[]): Promise<unknown> {
+  return send(step, batch).catch((error: unknown) => {
+    const undo = error instanceof RequestError ? undoAfter(error, named) : undefined;
+    if (undo === undefined) throw error;
+    return send(step, batch, `?undo=${undo.join(",")}`);
+  });
+}
+
 /** Sends a step about a service or a peer. */
-function send(step: Step, batch: string): Promise<unknown> {
+function send(step: Step, batch: string, query: "" | `?${string}` = ""): Promise<unknown> {
   const { id, body } = requestOf(step);
   const condition = step.present === undefined ? unchangedSince(undefined) : unchangedSince(step.present.etag ?? "*");
   const options = { headers: { ...condition, "x-arctic-batch": batch }, ...(body !== undefined && { body }) };
-  if (step.type === "service" && step.present === undefined) return request("POST", "/v1/services", options);
+  if (step.type === "service" && step.present === undefined) return request("POST", `/v1/services${query}`, options);
   const path = step.type === "peer" ? "/v1/peers" : "/v1/services";
-  return request(body === undefined ? "DELETE" : "PUT", `${path}/${encodeURIComponent(id)}`, options);
+  return request(body === undefined ? "DELETE" : "PUT", `${path}/${encodeURIComponent(id)}${query}`, options);
 }

@@ -1,6 +1,6 @@
 /** Validates change sets, and stores each of them in one transaction. */
 
-import type { ChangeSetOutcome, PolicyChange } from "@arctic/client/schema";
+import type { ChangeSetOutcome, PlannedService, PolicyChange } from "@arctic/client/schema";
 import { ALL_CHANGES, apply, resourceOf } from "@arctic/controlplane";
 import {
   effectsAt,
@@ -22,10 +22,13 @@ import { signedSetOf } from "./signed-set.ts";
 export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> = {
   checkChanges: async (call) => {
     await announcementsFor(call, call.body.changes);
-    const { outcome, planned } = validated(call, [ALL_CHANGES], []);
+    const { outcome, planned } = validated(call, [ALL_CHANGES], [], call.body.services);
     const before = stateOfPolicy(call.peer().policy);
     const after = apply(before, stepsOfPlan(before, planned));
-    return reply({ ...outcome, effects: effectsAt(call.peer(), before, after, call.context.clock.now()) });
+    return reply({
+      ...outcome,
+      effects: effectsAt(call.peer(), before, after, call.context.clock.now(), call.body.services),
+    });
   },
   applyChanges: async (call) => {
     await announcementsFor(call, call.body.changes);
@@ -42,13 +45,14 @@ function validated(
   call: Call<"applyChanges"> | Call<"checkChanges">,
   undo: readonly string[] | undefined,
   signed: readonly SignedRecord[],
+  services?: readonly PlannedService[],
 ): { outcome: ChangeSetOutcome; unsigned: Unsigned; planned: readonly Planned[] } {
   const peer = call.peer();
   const changes = call.body.changes.map((change): Requested => {
     const { if_match, if_new } = change as { readonly if_match?: string; readonly if_new?: boolean };
     return { ...change, conditions: { if_match, if_none_match: if_new === true ? "*" : undefined } };
   });
-  const plan = planChanges(call, changes, { joining: call.body.joining, undo, signed: () => signed });
+  const plan = planChanges(call, changes, { joining: call.body.joining, services, undo, signed: () => signed });
   const changed = plan.planned.filter(({ facts }) => facts !== undefined);
   if (changed.some(({ change }) => !removesAccess(change)))
     checkLicense(peer, { license: "needed", effect: "write" }, call.caller);

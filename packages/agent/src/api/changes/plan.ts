@@ -1,6 +1,6 @@
 /** Gathers what the validation of a change set needs from a request. Every write of the policy's items starts here. */
 
-import type { Change, PolicyChange } from "@arctic/client/schema";
+import type { Change, PlannedService, PolicyChange } from "@arctic/client/schema";
 import { batchFrom } from "@arctic/controlplane";
 import { type ChangeScene, type Requested, type ValidPlan, validateChanges } from "@arctic/controlplane/agent";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
@@ -13,6 +13,7 @@ type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller">;
 
 interface Extras {
   readonly joining?: readonly PeerId[] | undefined;
+  readonly services?: readonly PlannedService[] | undefined;
   /** The records that the caller has signed for the request. */
   readonly signed?: () => readonly SignedRecord[];
   readonly undo?: readonly string[] | undefined;
@@ -30,6 +31,7 @@ function sceneOf({ peer: getPeer, context, caller }: Request, extras: Extras): C
   return {
     peer,
     policy: peer.policy,
+    services: extras.services,
     joining: new Set(joining),
     invited: () => {
       invited ??= new Set(openTickets(peer, context.tickets, context.clock.now()).tickets.map(({ id }) => id));

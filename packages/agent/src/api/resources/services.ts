@@ -1,11 +1,14 @@
-import type { Route, RouteInput, Service, UpdateService } from "@arctic/client/schema";
+import type { Change, Route, RouteInput, Service, UpdateService } from "@arctic/client/schema";
 import { compact, newBody, sizeProblemOf } from "@arctic/client/schema";
+import { batchFrom, subjectOf } from "@arctic/controlplane";
 import {
   bodyOf,
   checkConditions,
+  checkServiceWrite,
   heldServices,
   isApproved,
   jsonFromBody,
+  liveService,
   liveServices,
   Refusal,
   type ServiceRecord,
@@ -14,6 +17,7 @@ import {
 } from "@arctic/controlplane/agent";
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import type { HistoryStore } from "../../storage/history/history-store.ts";
 import { enact } from "../access/enact.ts";
 import { pageOf } from "../http/page.ts";
 import { throwIfRejected } from "../http/refusals.ts";
@@ -220,11 +224,32 @@ function requireMember(peer: LocalPeer, id: PeerId, field: string): void {
   throw new Refusal("INVALID_REQUEST", `body.${field}: ${id} is not a member of this cluster; add it first`);
 }
 
-function writeService(
-  call: Pick<Call<"getService">, "peer" | "caller">,
-  id: ServiceId,
-  body: ServiceBody,
-): ServiceRecord {
+type Write = Pick<Call<"getService">, "peer" | "caller" | "context"> & {
+  readonly query?: { readonly undo?: string | undefined } | undefined;
+};
+
+/** Throws Refusal if the write would reopen access without naming it. */
+function refuseReopening({ peer: getPeer, caller, context, query }: Write, id: ServiceId, body: ServiceBody): void {
+  const peer = getPeer();
+  const source_peer_id = peer.identity.peerId;
+  const subject = (one: ServiceBody) =>
+    subjectOf("service", { ...one, id, source_peer_id, routes: one.routes.map(compact) });
+  const record = liveService(peer, source_peer_id, id);
+  const step = { type: "service", present: record && subject(bodyOf(record)), wanted: subject(body).settings };
+  const requester = { client: authorOf({ caller }).by, command: batchFrom(caller?.batch)?.command };
+  checkServiceWrite(step, requester, query?.undo?.split(",") ?? [], () => serviceHistory(context.history));
+}
+
+/** The history is expendable: if it cannot be read, it counts as lost. */
+function serviceHistory(history: HistoryStore): Change[] {
+  try {
+    return history.read(["service"], undefined, Number.MAX_SAFE_INTEGER).map(({ change }) => change);
+  } catch {
+    return [];
+  }
+}
+
+function writeService(call: Write, id: ServiceId, body: ServiceBody): ServiceRecord {
   const peer = call.peer();
   if (body.fully_transparent && !body.requires_interface) {
     throw new Refusal(
@@ -234,6 +259,7 @@ function writeService(
   }
   const problem = sizeProblemOf(body);
   if (problem !== undefined) throw new Refusal("INVALID_REQUEST", `the service ${body.name} ${problem}`);
+  refuseReopening(call, id, body);
   const { record, rejection } = peer.write("service", id, jsonFromBody(body), authorOf(call));
   throwIfRejected(rejection);
   if (record === undefined || isTombstone(record)) throw new Error("a write answered without a live record");

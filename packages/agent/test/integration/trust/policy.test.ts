@@ -105,7 +105,7 @@ describe("a service", () => {
       true,
     ]);
     await operator.deleteRoute(id, 1);
-    await rootAt(1).addRoutes(id, { routes: [route("10.32.0.0/24")] });
+    await rootAt(1).addRoutes(id, { routes: [route("10.32.0.0/24")] }, { undo: ["all"] });
     expect(await carries("10.32.0.1")).toBe(false);
     await rootAt(1).updateService(id, { target_peer_id: idOf(0) });
     expect(await carries("10.34.0.1")).toBe(false);

@@ -1,6 +1,7 @@
 import * as Flags from "@oclif/core/flags";
 import { sayRouteEffects } from "../../access/preview.ts";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
+import { undoFlags } from "../../history/undo.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickService } from "../../session/pick.ts";
 
@@ -15,6 +16,7 @@ export default class RoutesAdd extends ClusterCommand {
   static override flags = {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),
     ...routeFlags,
+    ...undoFlags,
   };
 
   async run(): Promise<void> {
@@ -28,7 +30,7 @@ export default class RoutesAdd extends ClusterCommand {
     const { client } = await this.connect(flags);
     const service = pickService(await client.allServices(), flags.service);
     await sayRouteEffects(client, service, [...service.routes, route]);
-    const added = await client.addRoutes(service.id, { routes: [route] });
+    const added = await client.addRoutes(service.id, { routes: [route] }, { undo: flags.undo });
     this.print(flags, added, () => `Added route ${added.route_ids.join(", ")} to ${service.name}.`);
   }
 }

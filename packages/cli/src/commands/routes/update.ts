@@ -1,6 +1,7 @@
 import * as Flags from "@oclif/core/flags";
 import { sayRouteEffects } from "../../access/preview.ts";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
+import { undoFlags } from "../../history/undo.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";
 import { pickRoute, pickService } from "../../session/pick.ts";
@@ -17,6 +18,7 @@ export default class RoutesUpdate extends ClusterCommand {
     service: Flags.string({ required: true, helpValue: "SERVICE", summary: "Name or id of the service." }),
     route: integerFlag({ required: true, min: 1, helpValue: "ROUTE", summary: "Number of the route." }),
     ...routeFlags,
+    ...undoFlags,
   };
 
   async run(): Promise<void> {
@@ -35,7 +37,9 @@ export default class RoutesUpdate extends ClusterCommand {
       service,
       service.routes.map((one) => (one === old ? wanted : one)),
     );
-    const route = await client.ifMatch(service.etag).updateRoute(service.id, old.route_id, wanted);
+    const route = await client
+      .ifMatch(service.etag)
+      .updateRoute(service.id, old.route_id, wanted, { undo: flags.undo });
     this.print(flags, route, () => routesTable([route]));
   }
 }

@@ -3,6 +3,7 @@ import * as Flags from "@oclif/core/flags";
 import { dryRunFlags, sayServiceEffects } from "../../access/preview.ts";
 import { routeFlags, routeFrom } from "../../flags/route-flags.ts";
 import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";
+import { undoFlags } from "../../history/undo.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { outputFormat } from "../../oclif/base-command.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
@@ -36,6 +37,7 @@ export default class ServicesCreate extends ClusterCommand {
     ...routeFlags,
     ...serviceFlags,
     ...dryRunFlags,
+    ...undoFlags,
   };
 
   async run(): Promise<void> {
@@ -71,7 +73,7 @@ export default class ServicesCreate extends ClusterCommand {
       const effects = sayServiceEffects(undefined, await session.client.checkService(request));
       return this.print(flags, effects, () => "Nothing was changed.");
     }
-    const service = await client.createService(request);
+    const service = await client.createService(request, { undo: flags.undo });
     sayServiceEffects(undefined, service);
     if (service.follows_rules && service.opens.length === 0 && hasRoute && outputFormat(flags) === "table")
       say("Note: this route joins named networks, so the service carries only what the rules allow.");

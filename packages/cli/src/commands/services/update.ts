@@ -2,6 +2,7 @@ import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { sayServiceEffects } from "../../access/preview.ts";
 import { serviceFieldsFrom, serviceFlags } from "../../flags/service-flags.ts";
+import { undoFlags } from "../../history/undo.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { pickPeer, pickService, warnOfNamesakes } from "../../session/pick.ts";
@@ -21,6 +22,7 @@ export default class ServicesUpdate extends ClusterCommand {
   static override flags = {
     "target-peer": Flags.string({ helpValue: "PEER", summary: "Name or id of the peer where the traffic leaves." }),
     ...serviceFlags,
+    ...undoFlags,
   };
 
   async run(): Promise<void> {
@@ -39,7 +41,7 @@ export default class ServicesUpdate extends ClusterCommand {
     const [peers, services] = await Promise.all([client.allPeers(), client.allServices()]);
     const target = flags["target-peer"] === undefined ? undefined : pickPeer(peers, flags["target-peer"]).id;
     const before = pickService(services, args.service);
-    const service = await client.updateService(before.id, { ...fields, target_peer_id: target });
+    const service = await client.updateService(before.id, { ...fields, target_peer_id: target }, { undo: flags.undo });
     if (flags.name === undefined || Object.keys(fields).length > 1) sayServiceEffects(before, service);
     if (flags.name !== undefined) warnOfNamesakes("service", service, services);
     this.print(flags, service, () => serviceText(service, namesOf(peers)));
