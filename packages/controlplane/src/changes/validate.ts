@@ -1,12 +1,15 @@
 /** Validates changes against the state that they would produce together. */
 
 import { type UndoneChange, valueOfDefaults } from "@arctic/client/schema";
+import type { PeerId } from "@arctic/core";
 import { DEVICE_DEFAULTS, deviceVersionsIn, LEVEL, levelOf, type Policy } from "@arctic/core/access";
 import { Refusal } from "../base/refusal.ts";
 import { inheritedRules } from "../checks/address-reuse.ts";
 import { capacityRefusal } from "../checks/capacity.ts";
 import { refusalsIn } from "../checks/refusals.ts";
+import { unnamedAddressRefusal } from "../checks/unnamed-addresses.ts";
 import { gatewaysIn } from "../host-plan/plan-from-registry.ts";
+import { plannedTerms, type ServiceTerms } from "../records/service-openings.ts";
 import { type Edit, untouched } from "../resources/draft.ts";
 import { checkConditions } from "./conditions.ts";
 import { planDevices, planRevokedKeys } from "./devices.ts";
@@ -58,6 +61,8 @@ export function validateChanges(scene: ChangeScene, changes: readonly Requested[
     return { name: peer.nameOf(id), level: body === undefined ? LEVEL : levelOf(body) };
   });
   if (tooLarge !== undefined) throw new Refusal("INVALID_REQUEST", tooLarge);
+  const opening = unnamedAddressRefusal(draft, carryingServices(scene), policy);
+  if (opening !== undefined) throw new Refusal("CONFLICT", opening);
   const names = [servers, domains, clusterDomain ?? []].flat();
   const all: Planned[] = [
     networks,
@@ -74,6 +79,12 @@ export function validateChanges(scene: ChangeScene, changes: readonly Requested[
   const byChange = new Map(all.map((planned) => [planned.change, planned]));
   const plan = { planned: changes.map((change) => byChange.get(change) as Planned), draft };
   return { ...plan, undoes: checkReopenings(scene, plan) };
+}
+
+/** A service whose target has left the cluster carries nothing. */
+function carryingServices({ peer, services = [] }: ChangeScene): ServiceTerms[] {
+  const isMember = (id: string) => id === peer.identity.peerId || peer.node.peers.isMember(id as PeerId);
+  return plannedTerms(peer, services).filter(({ target_peer_id }) => isMember(target_peer_id));
 }
 
 function onlyOne<T extends Requested>(changes: readonly T[]): readonly T[] {
