@@ -1,12 +1,13 @@
 /** Gathers what the validation of a change set needs from a request. Every write of the policy's items starts here. */
 
-import type { Change, PlannedService, PolicyChange } from "@arctic/client/schema";
+import type { PlannedService, PolicyChange } from "@arctic/client/schema";
 import { batchFrom } from "@arctic/controlplane";
 import { type ChangeScene, type Requested, type ValidPlan, validateChanges } from "@arctic/controlplane/agent";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { deviceVersionsIn } from "@arctic/core/access";
 import type { Call } from "../resources/context.ts";
 import { openTickets } from "../tickets/open-tickets.ts";
+import { changesOfItem, changesOfTypes } from "./past-changes.ts";
 
 type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller">;
 
@@ -39,19 +40,9 @@ function sceneOf({ peer: getPeer, context, caller }: Request, extras: Extras): C
     signedDevices: () => deviceVersionsIn(signed().flatMap((record) => (isTombstone(record) ? [] : record))),
     requester: { client: caller?.clientId, command: batchFrom(caller?.batch)?.command },
     undo,
-    historyOf: (type, id) => readable(() => context.history.changesOf(type, id)),
-    historyOfTypes: (types) =>
-      readable(() => context.history.read(types, undefined, Number.MAX_SAFE_INTEGER).map(({ change }) => change)),
+    historyOf: (type, id) => changesOfItem(context.history, type, id),
+    historyOfTypes: (types) => changesOfTypes(context.history, types),
   };
-}
-
-/** If the history cannot be read, the validation relies on the records alone, and refuses more. */
-function readable(read: () => Change[]): Change[] {
-  try {
-    return read();
-  } catch {
-    return [];
-  }
 }
 
 /** A gateway adds its data plane to its record some seconds after it has joined. */

@@ -1,4 +1,4 @@
-import type { Change, Route, RouteInput, Service, UpdateService } from "@arctic/client/schema";
+import type { Route, RouteInput, Service, UpdateService } from "@arctic/client/schema";
 import { compact, newBody, sizeProblemOf } from "@arctic/client/schema";
 import { batchFrom, subjectOf } from "@arctic/controlplane";
 import {
@@ -17,8 +17,8 @@ import {
 } from "@arctic/controlplane/agent";
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { HistoryStore } from "../../storage/history/history-store.ts";
 import { enact } from "../access/enact.ts";
+import { changesOfTypes } from "../changes/past-changes.ts";
 import { pageOf } from "../http/page.ts";
 import { throwIfRejected } from "../http/refusals.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";
@@ -237,16 +237,7 @@ function refuseReopening({ peer: getPeer, caller, context, query }: Write, id: S
   const record = liveService(peer, source_peer_id, id);
   const step = { type: "service", present: record && subject(bodyOf(record)), wanted: subject(body).settings };
   const requester = { client: authorOf({ caller }).by, command: batchFrom(caller?.batch)?.command };
-  checkServiceWrite(step, requester, query?.undo?.split(",") ?? [], () => serviceHistory(context.history));
-}
-
-/** The history is expendable: if it cannot be read, it counts as lost. */
-function serviceHistory(history: HistoryStore): Change[] {
-  try {
-    return history.read(["service"], undefined, Number.MAX_SAFE_INTEGER).map(({ change }) => change);
-  } catch {
-    return [];
-  }
+  checkServiceWrite(step, requester, query?.undo?.split(",") ?? [], () => changesOfTypes(context.history, ["service"]));
 }
 
 function writeService(call: Write, id: ServiceId, body: ServiceBody): ServiceRecord {
