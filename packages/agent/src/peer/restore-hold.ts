@@ -1,14 +1,16 @@
 /**
  * Keeps a restored peer closed. Its backup may contain devices, rules, services and credentials that were removed since,
  * so the peer admits none of them until a member has returned the later changes, or root on the host has accepted the backup.
+ * The state that the restore has replaced returns its changes too, because no member may have received them.
  */
 import { isReport } from "@arctic/controlplane/agent";
-import type { ClusterNode, PeerId, PeerView } from "@arctic/core";
+import type { ClusterNode, Input, PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault } from "@arctic/core/faults";
 import { DEVICE_LOG } from "@arctic/core/internal";
 import { messageOf } from "@arctic/core/internal/base";
 import type { Clock } from "../base/host/clock.ts";
 import type { Log } from "../base/host/log.ts";
+import { readReplacedStates } from "../storage/state/replaced-states.ts";
 import {
   type RestoreMark,
   readRestoreMark,
@@ -23,6 +25,7 @@ interface HeldPeer {
   readonly node: ClusterNode;
   readonly metadata: LocalMetadata;
   storeMetadata(metadata: LocalMetadata): void;
+  feed(input: Input): unknown;
   otherAgents(): PeerView[];
   call(peer: PeerId, body: string): Promise<CallOutcome>;
   subscribe(listener: (notice: PeerNotice) => void): () => void;
@@ -69,6 +72,7 @@ export class RestoreHold {
     this.#adoptMarkOf0_8(peer);
     if (this.#mark === undefined) return;
     this.#log.warn("peer.held_after_restore", { made_at: this.#mark.made_at });
+    this.#mergeReplacedStates(peer);
     if (this.#witnessesOf(peer).length > 0) this.#patientUntilMs = this.#clock.elapsedMs() + PATIENCE_MS;
     this.#awaitWitness(peer);
   }
@@ -90,6 +94,20 @@ export class RestoreHold {
   /** Returns `undefined` unless the call asks for a hold, and this peer is held. */
   answer(text: string): string | undefined {
     return text === QUESTION && this.isHolding ? IS_RESTORED : undefined;
+  }
+
+  /**
+   * Merges the licenses and records of the replaced states, as if a member had sent them. This does not end the hold,
+   * because a replaced state may itself be old. It can be repeated.
+   */
+  #mergeReplacedStates(peer: HeldPeer): void {
+    const states = readReplacedStates(this.#stateDir, peer.metadata.peer_id, peer.node.cluster.id, this.#log);
+    for (const { license, flags, records, metadata } of states) {
+      peer.feed({ type: "shown", licenses: [license ?? [], flags.keptLicenses ?? []].flat(), records: [] });
+      peer.feed({ type: "merge", records });
+      // This setting has no version, so it is off if either state says so.
+      if (metadata?.resolver?.is_off) peer.storeMetadata({ ...peer.metadata, resolver: metadata.resolver });
+    }
   }
 
   /** Releases the peer once a member of the backup that is not held itself has answered, and its records have arrived. */

@@ -25,7 +25,7 @@ import {
 import { until } from "@arctic/testkit/agents/agents.ts";
 import { type Authority, createAuthority } from "@arctic/testkit/agents/authority.ts";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { backUp, peerIn } from "../../src/storage/state/backup.ts";
+import { backUp, peerIn, snapshotIn } from "../../src/storage/state/backup.ts";
 import { restore } from "../../src/storage/state/restore.ts";
 import { applyStagedState } from "../../src/storage/state/staged-state.ts";
 
@@ -171,9 +171,55 @@ describe("a backup and its restore", () => {
     await expect(client.getToken()).rejects.toMatchObject(refused);
     await expect(client.allPeers()).rejects.toMatchObject(refused);
     await accept(agent, "a");
-    expect((await client.getPeer(made.peer_id)).name).toBe("saved");
+    expect((await client.getPeer(made.peer_id)).name).toBe("later");
     expect(JSON.stringify((await client.getHistory()).changes)).toContain("saved");
     client.close();
+  });
+
+  it.each([1, 2])("keeps closed what only the replaced state had closed, after %i restores", async (restores) => {
+    const { a, b, c, madeA, madeB } = await cluster();
+    const client = a.client(authOf(madeA));
+    const leaver = await client.createCredential({ name: "leaver", scopes: ["peers.read"] });
+    await client.putNetwork("lab", { cidr: "10.7.0.0/24", peer_ids: [madeA.peer_id] });
+    await client.createService({ name: "old", target_peer_id: madeB.peer_id });
+    const file = join(directory, "a.backup");
+    await command("backup", file, "a");
+    for (const agent of [b, c]) await agent.end("SIGKILL");
+    await client.deleteNetwork("lab");
+    await client.deleteCredential(leaver.client_id);
+    for (const { id } of await client.allServices()) await client.deleteService(id);
+    await client.updatePeer(madeA.peer_id, { is_relay: false, description: "closed" });
+    await client.putResolver({ is_off: true });
+    client.close();
+    await a.end("SIGKILL");
+
+    for (let count = 0; count < restores; count += 1) restore(file, stateOf("a"));
+    const restored = await start("a", a.port);
+    await start("b", b.port);
+    await until("a is released", () => restored.lines("peer.released_after_restore")[0]);
+    const again = restored.client(authOf(madeA));
+    expect(await again.allNetworks()).toEqual([]);
+    expect(await again.allServices()).toEqual([]);
+    expect((await again.allCredentials()).map(({ name }) => name)).not.toContain("leaver");
+    expect(await again.getPeer(madeA.peer_id)).toMatchObject({ description: "closed" });
+    expect(snapshotIn(stateOf("a")).metadata?.resolver).toMatchObject({ is_off: true });
+    expect(restored.lines("identity.duplicate")).toEqual([]);
+    again.close();
+  });
+
+  it("starts from the backup alone if the replaced state is damaged", async () => {
+    const original = await start("a");
+    const made = await original.client().bootstrap({ license: authority.issue(), name: "saved" });
+    const file = join(directory, "a.backup");
+    await command("backup", file, "a");
+    await original.end("SIGKILL");
+    rmSync(join(stateOf("a"), "arctic.sqlite-wal"), { force: true });
+    writeFileSync(join(stateOf("a"), "arctic.sqlite"), Buffer.alloc(9000, 7));
+    restore(file, stateOf("a"));
+    const agent = await start("a");
+    await accept(agent, "a");
+    expect((await agent.client(authOf(made)).getPeer(made.peer_id)).name).toBe("saved");
+    expect(agent.lines("storage.replaced_state_unreadable")).toHaveLength(1);
   });
 
   it("is not released by a member that was restored too, but by one that was not", async () => {

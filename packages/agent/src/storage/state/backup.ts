@@ -11,7 +11,8 @@ import {
   renameFile,
 } from "../../base/host/secret-file.ts";
 import { checkIntegrity, UnusableDatabase } from "../store/database-file.ts";
-import { metadataOf } from "../store/sqlite-store.ts";
+import { loadFrom, metadataOf } from "../store/sqlite-store.ts";
+import type { Snapshot } from "../store/store.ts";
 import { databasePath } from "./agent-files.ts";
 import { bytesFromBackup, OTHER_DATABASES, TEXT_FILES, withPrivateFile } from "./backup-file.ts";
 import { readHostFiles } from "./host-files.ts";
@@ -58,6 +59,12 @@ function readState(stateDir: string): { peer: PeerId; database: Buffer; stateFil
 /** Returns `undefined` if the agent was never bootstrapped. Throws if the database is missing or damaged. */
 export function peerIn(stateDir: string): PeerId | undefined {
   return reading(databasePath(stateDir), (database) => metadataOf(database)?.peer_id);
+}
+
+/** Reads a state without changing it. Throws if the database is missing or damaged. */
+export function snapshotIn(stateDir: string): Snapshot {
+  const path = databasePath(stateDir);
+  return reading(path, (database) => loadFrom(database, path));
 }
 
 function copyExpendable(source: string): Buffer {

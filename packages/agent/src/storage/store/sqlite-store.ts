@@ -124,7 +124,8 @@ function factIn(database: DatabaseSync, name: string): unknown {
   return row === undefined ? undefined : parseJson(String(row.document));
 }
 
-function loadFrom(database: DatabaseSync, path: string): Snapshot {
+/** Reads the whole state. Throws an Error that names `path` if the database is damaged. */
+export function loadFrom(database: DatabaseSync, path: string): Snapshot {
   const documents = (sql: string) =>
     database
       .prepare(sql)
