@@ -17,9 +17,16 @@ export async function readDeviceState(client: Client): Promise<DeviceState | und
   return devices && { devices, revokedKeys: await client.allRevokedKeys() };
 }
 
-/** Returns the devices that one of the credentials added or last re-keyed. */
+/** Returns the devices that one of the credentials added, or whose present key one of them has ever set. */
 export function devicesOf(clientIds: readonly string[], devices: readonly Device[]): Device[] {
-  return devices.filter(({ added_by, key_set_by }) => clientIds.some((id) => id === added_by || id === key_set_by));
+  return devices.filter(({ added_by, key_set_by, key_also_set_by = [] }) =>
+    [added_by, key_set_by, ...key_also_set_by].some((id) => id !== undefined && clientIds.includes(id)),
+  );
+}
+
+/** Whether the device was deleted, so that {@link keepLockedOut} deletes it again if it returns. */
+export function isDeletedIn({ devices, revokedKeys }: DeviceState, name: string): boolean {
+  return revokedKeys.some(({ device }) => device === name) && !devices.some((device) => device.name === name);
 }
 
 /** Deletes the devices, and returns those that it could not delete. One failure does not stop the other deletions. */

@@ -218,6 +218,8 @@ const deviceSchema = z.object({
   /** The credentials that added the device and that set its current key. Absent for an enrolled device. */
   added_by: clientId.optional(),
   key_set_by: clientId.optional(),
+  /** Present if further credentials have set the current key, such as before or in a reinstatement. */
+  key_also_set_by: z.array(clientId).optional(),
   /** Present if a gateway has enrolled the device for a person. `expires_at` is then the end of the person's lease. */
   person: deviceOwnerSchema.optional(),
   /** Present while another gateway of the failover group holds the device's session. */

@@ -40,9 +40,12 @@ function factsOf(peer: RecordView, planned: Planned, keptKeys: ReadonlySet<strin
   if (facts === undefined) return null;
   const statements = statementsOf(change, facts).map((statement) => ({ ...statement, reinstates }));
   const { origin, basis_by_subject, ended_keys } = knowledgeFor(peer, statements);
-  // A renamed device keeps its origin, so that offboarding its author still finds it.
-  const deviceOrigin = renames === undefined ? undefined : peer.policy.originOfDevice(renames);
-  const bases = Object.entries(basis_by_subject).map(([subject, basis]) => [subject, { ...basis, ...deviceOrigin }]);
+  // A renamed device keeps its author, so that offboarding the author still finds it.
+  const added_by = renames === undefined ? undefined : peer.policy.originOfDevice(renames)?.added_by;
+  const bases = Object.entries(basis_by_subject).map(([subject, basis]) => [
+    subject,
+    { ...basis, ...(added_by && { added_by }) },
+  ]);
   const endedKeys = ended_keys.filter((key) => !keptKeys.has(key));
   return { ...facts, knowledge: { origin, basis_by_subject: Object.fromEntries(bases), ended_keys: endedKeys } };
 }

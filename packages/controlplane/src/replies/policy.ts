@@ -72,9 +72,14 @@ export function deviceFrom(peer: RecordView, device: AnyDevice & Authored, now: 
   const faults = [conflict && fault("device_conflict", conflict), gateway, withoutKey?.fault].flatMap(
     (one) => one ?? [],
   );
+  const origin = peer.policy.originOfDevice(device.name);
+  const otherSetters = peer.policy
+    .settersOfKey(device.public_key)
+    .filter((id) => id !== origin?.key_set_by && id !== origin?.added_by);
   return {
     ...(device as unknown as Device),
-    ...peer.policy.originOfDevice(device.name),
+    ...origin,
+    ...(otherSetters.length > 0 && { key_also_set_by: otherSetters }),
     is_expired,
     suspension: peer.policy.suspensions.get(device.public_key),
     session_peer_id: sessionPeer === device.peer_id ? undefined : sessionPeer,

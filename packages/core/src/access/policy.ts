@@ -324,6 +324,11 @@ export class Policy {
     return this.#versions.originOf(`device:${name}`);
   }
 
+  /** The clients that have ever given this key to a device, as far as the records show. */
+  settersOfKey(publicKey: string): ClientId[] {
+    return this.#versions.settersOf(publicKey);
+  }
+
   /**
    * The basis to sign with a subject's next value. A device with a revoked key stays locked out on every peer, unless its
    * record has a basis that was made with `reinstates`.

@@ -28,9 +28,9 @@ export function checkRemainingAccess(
     { registry: node.registry, cluster: { id: node.cluster.id, clients } },
     context.clock.now(),
   );
-  const devices = (query.keep_devices === "true" ? [] : policy.devices).flatMap(({ name }) => {
-    const origin = policy.originOfDevice(name);
-    return holders.has(origin?.added_by) || holders.has(origin?.key_set_by) ? name : [];
+  const devices = (query.keep_devices === "true" ? [] : policy.devices).flatMap(({ name, public_key }) => {
+    const authors = [policy.originOfDevice(name)?.added_by, ...policy.settersOfKey(public_key)];
+    return authors.some((id) => holders.has(id)) ? name : [];
   });
   if (created.length + devices.length === 0) return;
   const names = clientNames(node);

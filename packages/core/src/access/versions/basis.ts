@@ -19,7 +19,7 @@ export interface Basis {
   readonly key_removals?: RemovalVector | undefined;
   /** The client that added the device. Absent if this record adds it. */
   readonly added_by?: string | undefined;
-  /** The client that gave the device its key. Absent if this record sets the key. */
+  /** The client that first gave this key to a device. Absent if the key is new. */
   readonly key_set_by?: string | undefined;
 }
 

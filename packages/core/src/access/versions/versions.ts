@@ -7,6 +7,7 @@ import { type ClientId, isId } from "../../identity/id.ts";
 import { versionAt } from "../../registry/record.ts";
 import { type Basis, deviceKeyOf, type Edit, isDeletion, versionIdOf } from "./basis.ts";
 import { findHeads } from "./heads.ts";
+import { settersByKey } from "./key-setters.ts";
 import { mergeHeads } from "./merge.ts";
 import { isRemoval, keyTarget, Removals } from "./removals.ts";
 
@@ -66,9 +67,12 @@ export class Versions {
   readonly removals: Removals;
   readonly #bySubject = new Map<string, Resolved>();
   readonly #keysInUse = new Set<string | undefined>();
+  readonly #edits: readonly Edit[];
+  #settersByKey: ReadonlyMap<string, ReadonlySet<ClientId>> | undefined;
 
   /** @param edits in ascending order of precedence */
   constructor(edits: readonly Edit[], isValidMerge: MergeCheck = () => false) {
+    this.#edits = edits;
     this.removals = new Removals(edits);
     this.removals.inferFrom(edits.filter((edit) => !isRemoval(edit)));
     for (const [subject, ofSubject] of groupBy(edits, (edit) => edit.subject)) {
@@ -113,7 +117,7 @@ export class Versions {
       removals: this.removals.vectorOf(subject, present?.basis?.removals),
       key_removals: acceptsKey ? this.removals.vectorOf(keyTarget(key), knownKeyRemovals) : undefined,
       added_by: origin?.added_by,
-      key_set_by: keepsKey ? origin?.key_set_by : undefined,
+      key_set_by: key === undefined ? undefined : this.settersOf(key)[0],
     };
   }
 
@@ -167,6 +171,12 @@ export class Versions {
       added_by: firstAuthor("added_by", ({ record }) => !isDeletion(record)),
       key_set_by: firstAuthor("key_set_by", (edit) => deviceKeyOf(edit) === deviceKeyOf(present)),
     };
+  }
+
+  /** The clients that have set the key, starting with the first. Each later record with the key names the first. */
+  settersOf(key: string): ClientId[] {
+    this.#settersByKey ??= settersByKey(this.#edits);
+    return [...(this.#settersByKey.get(key) ?? [])];
   }
 
   /** Returns the open conflicts. `detailsOf` adds the fields of a value that other records hold. */
