@@ -86,7 +86,7 @@ export class Recovery {
     if (result.error === "USAGE") {
       if (!isDeepStrictEqual(after, before)) throw new Violation("a failed command has made a change", line);
       await this.#steps.judge.checkUnchanged(site);
-      return this.#run(this.#owner, `${line} --keep-created --keep-devices`);
+      return this.#run(this.#owner, `${line} --keep-created --keep-devices --restore-access`);
     }
     requireSuccess(result);
     const [left] = [

@@ -24,7 +24,7 @@ import {
   remainingAccessIn,
   sayRemainingAccess,
 } from "../../license/remaining-access.ts";
-import { sayRestoredAccess, withAgreement } from "../../license/restored-access.ts";
+import { restoreFlags, sayRestoredAccess, withAgreement } from "../../license/restored-access.ts";
 import { pickCredential } from "../../session/pick.ts";
 import { awaitRemoval } from "../../session/write-outcome.ts";
 import { findTicket, openTickets, withdraw } from "../../ticket/open-tickets.ts";
@@ -39,6 +39,7 @@ export default class CredentialsDelete extends PolicyCommand {
     "--keep-…. If its secret was stolen, add --decisions-until with the last time when the secret was safe: that undoes its " +
     "later additions and changes, but everything that it revoked or deleted stays removed. If the theft was earlier than you thought, " +
     "run the command again with an earlier time. Before any access returns, the CLI lists it and asks. " +
+    "A script must then add --restore-access or --undo-removals. " +
     "A credential can be revoked by the credential that created " +
     "it, and by that credential's creators. Only the license's operator can revoke the shared credential.";
   static override examples = [
@@ -68,6 +69,7 @@ export default class CredentialsDelete extends PolicyCommand {
       summary:
         "Also undo the credential's revocations and deletions after that time. Use it if a thief deleted things.",
     }),
+    ...restoreFlags,
     ...dryRunFlags,
   };
 
@@ -205,11 +207,18 @@ async function revokeAfter(
 ): Promise<void> {
   try {
     await awaitRemoval(
-      withAgreement(flags, (agreed) => client.deleteCredential(id, { ...cutoffOf(flags), ...keeps, ...agreed })),
+      withAgreement(
+        flags,
+        () => flags["undo-removals"],
+        (agreed) => client.deleteCredential(id, { ...cutoffOf(flags), ...keeps, ...agreed }),
+      ),
     );
   } catch (error) {
-    if (done.length === 0 || !(error instanceof Failure) || error.code !== "NOT_CONFIRMED") throw error;
-    throw new Failure(EXIT.partial, error.code, `revoked ${done.join(", ")}, but not ${id}.`);
+    if (done.length === 0 || !(error instanceof Failure) || !["NOT_CONFIRMED", "USAGE"].includes(error.code))
+      throw error;
+    throw new Failure(EXIT.partial, error.code, `revoked ${done.join(", ")}, but not ${id}.`, {
+      next: "To revoke it too, run the command again with --restore-access, or without --decisions-until.",
+    });
   }
 }
 

@@ -3,12 +3,12 @@ import { isId, type License } from "@arctic/core";
 import { lostByRenewal } from "@arctic/core/internal";
 import * as Args from "@oclif/core/args";
 import { requireWritable } from "../../config/config-file.ts";
-import { keepLockedOut, readDeviceState } from "../../devices/offboarding.ts";
+import { isDeletedIn, keepLockedOut, readDeviceState } from "../../devices/offboarding.ts";
 import { warn } from "../../devices/warnings.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { licenseFields, readLicense } from "../../license/license-file.ts";
 import { decide, keepFlags, remainingAccessIn, sayRemainingAccess } from "../../license/remaining-access.ts";
-import { withAgreement } from "../../license/restored-access.ts";
+import { type RestoredAccess, restoreFlags, withAgreement } from "../../license/restored-access.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { configEntryOf, saveClient } from "../../session/update-config.ts";
 import { say } from "../../view/output.ts";
@@ -18,7 +18,7 @@ export default class LicenseUpdate extends ClusterCommand {
   static override description =
     "It reaches all peers within a heartbeat. If the license contains the operator key from arctic license operator-key, the " +
     "configuration uses that operator from then on. If no credential's secret works any more, use the recovery token of a host. " +
-    "If the license would restore access that was removed, the CLI lists that access and asks. It also asks if the license revokes " +
+    "If the license would restore access that was removed, the CLI lists that access and asks; a script needs --restore-access. It also asks if the license revokes " +
     "a credential whose own credentials or devices remain. A script must then add --keep-created or --keep-devices.";
   static override examples = [
     "arctic license update license-2.json",
@@ -27,7 +27,7 @@ export default class LicenseUpdate extends ClusterCommand {
   static override args = {
     license: Args.string({ required: true, ignoreStdin: true, description: "License file." }),
   };
-  static override flags = keepFlags;
+  static override flags = { ...keepFlags, ...restoreFlags };
 
   async run(): Promise<void> {
     const { args, flags } = await this.parse(LicenseUpdate);
@@ -46,8 +46,11 @@ export default class LicenseUpdate extends ClusterCommand {
     const operator = prepared?.client_id === document.operator?.client_id ? prepared : undefined;
     if (operator !== undefined) requireWritable(session.configPath);
     const entry = operator === undefined ? undefined : await configEntryOf(session);
+    const undoesRemovals = newEnds.length > 0 && !keepsRemovals;
+    const isDecided = ({ type, name }: RestoredAccess): boolean =>
+      undoesRemovals || (type === "device" && before !== undefined && isDeletedIn(before, name));
     const install = (keepsCreated: boolean, keepsDevices: boolean) =>
-      withAgreement(flags, (agreed) =>
+      withAgreement(flags, isDecided, (agreed) =>
         session.client.putLicense(document, {
           ...agreed,
           ...(keepsCreated && { keep_created: "true" }),
