@@ -160,7 +160,7 @@ export class Branches {
       this.#owner = `current/owner-${this.#deadIds.length}`;
       operators.add(this.#owner);
     }
-    const key = isByLicense ? ` --license-key ${LICENSE_KEY}` : "";
+    const key = isByLicense ? ` --license-key ${LICENSE_KEY} --keep-created --keep-devices` : "";
     const line = `peers replace ${hq.name} --recovery-token-file ${hq.name}/recovery.token${key}`;
     await carryOut(
       cluster,

@@ -22,9 +22,10 @@ import { currentCluster, withCluster } from "../config/config.ts";
 import { readConfig, writeConfig } from "../config/config-file.ts";
 import { readConfiguration } from "../history/configuration.ts";
 import { configFailure, EXIT, Failure, usageFailure } from "../host/failure.ts";
+import { ask } from "../host/prompt.ts";
 import { signLicense } from "../license/license-file.ts";
 import { operatorKeyText, operatorOf } from "../license/operator-key.ts";
-import { namesOf } from "../license/remaining-access.ts";
+import { namesOf, remainingAccessIn, sayRemainingAccess } from "../license/remaining-access.ts";
 import type { RootKey } from "../license/root-key.ts";
 import type { LocalAgent } from "../session/local-agent.ts";
 import { say } from "../view/output.ts";
@@ -179,6 +180,32 @@ export async function outrankedCredentials(client: Client): Promise<ListedCreden
     next = all.find(({ client_id }) => client_id === created_by);
   }
   return [];
+}
+
+/** Lists the credentials and devices that would outlast these credentials. Throws a Failure unless the operator keeps them. */
+export async function agreeToKeep(
+  client: Client,
+  exposed: readonly ListedCredential[],
+  flags: { readonly yes: boolean; readonly "keep-created": boolean; readonly "keep-devices": boolean },
+): Promise<void> {
+  const remainingWith = (client_id: ClientId, keeps: { keep_created: "true" } | { keep_devices: "true" }) =>
+    client.deleteCredential(client_id, { ...keeps, dry_run: "true" }).then(() => undefined, remainingAccessIn);
+  for (const { client_id } of exposed) {
+    const created = flags["keep-created"] ? undefined : await remainingWith(client_id, { keep_devices: "true" });
+    const keyed = flags["keep-devices"] ? undefined : await remainingWith(client_id, { keep_created: "true" });
+    const credentials = (created?.credentials ?? []).filter(
+      (one) => !exposed.some((other) => other.client_id === one.client_id),
+    );
+    const devices = keyed?.devices ?? [];
+    if (credentials.length + devices.length === 0) continue;
+    sayRemainingAccess({ credentials, devices });
+    if (process.stdin.isTTY && !flags.yes && (await ask("Keep them?"))) continue;
+    throw usageFailure(
+      `this host has joined, but the old host and its credential ${client_id} are not revoked yet.`,
+      "Run the command again with --keep-created and --keep-devices. To remove them instead, first run: " +
+        `arctic credentials delete ${client_id} --with-created --with-devices`,
+    );
+  }
 }
 
 /** Their decisions stay, because all other operators and all devices descend from them. */

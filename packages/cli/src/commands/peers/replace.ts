@@ -13,7 +13,7 @@ import { type Legacy, legaciesIn, legacyOfMember, replacementPlan, unsettled } f
 import { carryOut } from "../../history/steps.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { confirm } from "../../host/prompt.ts";
-import { namesOf } from "../../license/remaining-access.ts";
+import { keepFlags, namesOf } from "../../license/remaining-access.ts";
 import { readRootKey } from "../../license/root-key.ts";
 import type { GlobalFlags } from "../../oclif/base-command.ts";
 import { openLocalAgent, RESET_COMMAND } from "../../session/local-agent.ts";
@@ -25,6 +25,7 @@ import { handOverPeople } from "../../sign-in/hand-over.ts";
 import { invite, joinInstructions, ticketIssuer } from "../../ticket/invite.ts";
 import type { Succession } from "../../ticket/succession.ts";
 import {
+  agreeToKeep,
   awaitMember,
   awaitRecords,
   isSuccessorOf,
@@ -68,6 +69,7 @@ export default class PeersReplace extends PolicyCommand {
       dependsOn: ["license-key"],
       summary: "Revoke no credential. Use it only if nobody can read the old host's disk.",
     }),
+    ...keepFlags,
     ...dryRunFlags,
   };
 
@@ -108,6 +110,7 @@ export default class PeersReplace extends PolicyCommand {
             (await readHistory(client.viaPeer(given.id), () => false)).changes,
           ]);
     const exposed = succession?.rootKey && !flags["keep-credentials"] ? await outrankedCredentials(client) : [];
+    if (!flags["dry-run"]) await agreeToKeep(client, exposed, flags);
     const heir = given === undefined ? "a new host" : `${given.name} (${given.id})`;
     const revocation = isMember ? " This revokes it permanently." : "";
     await warnIfKeyIsShared(client, legacy.id, `the old ${name}`);

@@ -125,11 +125,13 @@ test("a host at the lost address learns nothing without a valid claim", async ()
 });
 
 test("the license key replaces a revoked host, the command can be repeated, and an offline member follows", async () => {
+  await json("credentials create --name script --role operator");
   await agents.get("oslo")?.stop();
   await json(`peers delete hq --yes --url ${flagsOf("lyon").url}`);
   await agents.get("north")?.stop();
   const replace = `peers replace hq ${on("new")} --license-key ${at("hq.key")} --config ${at("new.yaml")} --yes`;
-  const { peer_id } = await json(replace);
+  expect(await run(replace)).toMatchObject({ code: 2, stderr: expect.stringMatching(/script.*--keep-created/s) });
+  const { peer_id } = await json(`${replace} --keep-created --keep-devices`);
   expect(await run(`peers list --url ${flagsOf("lyon").url}`)).toMatchObject({ code: 5 });
   await json(`peers update hq --description edited --config ${at("new.yaml")}`);
   expect(await json(replace)).toMatchObject({ peer_id, done: [] });
