@@ -38,6 +38,7 @@ import { type Failover, withoutOverlaps } from "./failover/failover.ts";
 import { SESSION_CLAIMS, SessionClaims } from "./failover/session-claims.ts";
 import { descriptiveFieldsIn } from "./fields/table.ts";
 import { isSelectorOfPeer, presentSelector } from "./gateway-selectors.ts";
+import { MERGE_RULES } from "./merge-rules.ts";
 import type { GatewayHost } from "./names.ts";
 import { gatewayNamedBy, groupsInRules, namesShape, presentNames } from "./names.ts";
 import { NETWORK_FIELDS, type Network, networkShape } from "./networks.ts";
@@ -173,7 +174,7 @@ export class Policy {
     const edits = withProxyNotes(editsFrom(records.sort(byPrecedence), cluster.clients));
     this.#names = new Versions(edits.filter(({ subject }) => subject.startsWith("name:")));
     const truthful = edits.filter(({ record }) => this.#hasTrueNames(record));
-    this.#versions = new Versions(truthful, isValidMerge);
+    this.#versions = new Versions(truthful, MERGE_RULES);
     this.#inForce = edits.flatMap(
       (edit) => (this.#versions.winnerOf(edit.subject) === edit && this.#versions.inForce(edit.subject)) || [],
     );
@@ -410,20 +411,6 @@ function withProxyNotes(edits: readonly Edit[]): readonly Edit[] {
     const isUnproxied = subject.startsWith("rule:") && signed.has(textOf(subject, policyBody(noProxyValue(record))));
     return isUnproxied ? { ...edit, record: { ...record, body: { ...record.body, proxy: false } } } : edit;
   });
-}
-
-const SHAPE_BY_TYPE: Readonly<Record<string, Shape<unknown>>> = {
-  network: networkShape,
-  device: deviceShape,
-  rule: ruleShape,
-  server: serverShape,
-  domain: domainShape,
-};
-
-function isValidMerge(subject: string, value: unknown): boolean {
-  const [type = ""] = subject.split(":");
-  if (Object.hasOwn(SHAPE_BY_TYPE, type)) return hasShape(SHAPE_BY_TYPE[type] as Shape<unknown>, value);
-  return subject === DEVICE_DEFAULTS || (subject === DELEGATION && hasShape(delegationShape, value));
 }
 
 /** The settings that the record of a device or a rule has beside its value. */

@@ -5,9 +5,9 @@ import { batchFrom } from "@arctic/controlplane";
 import { type ChangeScene, type Requested, type ValidPlan, validateChanges } from "@arctic/controlplane/agent";
 import { isTombstone, type PeerId, type SignedRecord } from "@arctic/core";
 import { deviceVersionsIn } from "@arctic/core/access";
+import { changesOfItem, changesOfTypes } from "../../storage/history/past-changes.ts";
 import type { Call } from "../resources/context.ts";
 import { openTickets } from "../tickets/open-tickets.ts";
-import { changesOfItem, changesOfTypes } from "./past-changes.ts";
 
 type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller">;
 

@@ -17,8 +17,8 @@ import {
 } from "@arctic/controlplane/agent";
 import { createId, isTombstone, type PeerId, rfc3339FromMs, type ServiceBody, type ServiceId } from "@arctic/core";
 import type { LocalPeer } from "../../peer/local-peer.ts";
+import { changesOfTypes } from "../../storage/history/past-changes.ts";
 import { enact } from "../access/enact.ts";
-import { changesOfTypes } from "../changes/past-changes.ts";
 import { pageOf } from "../http/page.ts";
 import { throwIfRejected } from "../http/refusals.ts";
 import { authorOf, type Call, type Handlers, relayTo, reply } from "./context.ts";

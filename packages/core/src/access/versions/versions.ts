@@ -8,7 +8,7 @@ import { versionAt } from "../../registry/record.ts";
 import { type Basis, deviceKeyOf, type Edit, isDeletion, versionIdOf } from "./basis.ts";
 import { findHeads } from "./heads.ts";
 import { settersByKey } from "./key-setters.ts";
-import { mergeHeads } from "./merge.ts";
+import { type MergeRules, mergeHeads } from "./merge.ts";
 import { isRemoval, keyTarget, Removals } from "./removals.ts";
 
 /** One operator's version of a subject. */
@@ -59,8 +59,7 @@ interface Resolved {
   readonly losers: readonly Edit[];
 }
 
-/** Whether a merge of a subject's edits has a valid value. False for the subjects whose edits are never merged. */
-export type MergeCheck = (subject: string, value: unknown) => boolean;
+const NEVER_MERGED: MergeRules = { byField: {}, isValid: () => false };
 
 /** The versions of all subjects. The result depends only on the set of records. */
 export class Versions {
@@ -71,12 +70,12 @@ export class Versions {
   #settersByKey: ReadonlyMap<string, ReadonlySet<ClientId>> | undefined;
 
   /** @param edits in ascending order of precedence */
-  constructor(edits: readonly Edit[], isValidMerge: MergeCheck = () => false) {
+  constructor(edits: readonly Edit[], rules: MergeRules = NEVER_MERGED) {
     this.#edits = edits;
     this.removals = new Removals(edits);
     this.removals.inferFrom(edits.filter((edit) => !isRemoval(edit)));
     for (const [subject, ofSubject] of groupBy(edits, (edit) => edit.subject)) {
-      this.#bySubject.set(subject, this.#resolve(ofSubject, isValidMerge));
+      this.#bySubject.set(subject, this.#resolve(ofSubject, rules));
       const present = this.inForce(subject);
       this.#keysInUse.add(present && deviceKeyOf(present));
     }
@@ -195,7 +194,7 @@ export class Versions {
     });
   }
 
-  #resolve(edits: readonly Edit[], isValidMerge: MergeCheck): Resolved {
+  #resolve(edits: readonly Edit[], rules: MergeRules): Resolved {
     const { removals } = this;
     const heads = findHeads(edits, (edit) => removals.voids(edit));
     // A deletion loses only if it has no removal, which is how an unused ticket ends its network.
@@ -214,14 +213,14 @@ export class Versions {
     if (others.length === 0) return unmerged;
 
     const merged = [...others, winner];
-    const { body, overridden } = mergeHeads(removals.mergeable(edits), merged);
+    const { body, overridden } = mergeHeads(removals.mergeable(edits), merged, rules);
     const inForce = { ...winner, record: { ...winner.record, body } };
-    if (isValidMerge(winner.subject, body.value) && deviceKeyOf(inForce) === deviceKeyOf(winner)) {
+    if (rules.isValid(winner.subject, body.value) && deviceKeyOf(inForce) === deviceKeyOf(winner)) {
       const lost = values.filter((head) => overridden.includes(head) || !merged.includes(head));
       return { edits, heads, winner, inForce, merged, losers: lost };
     }
     // If each edit has removed what the other has kept, the rule allows nothing.
-    const isEmptyRule = winner.subject.startsWith("rule:") && isValidMerge(winner.subject, winner.record.body.value);
+    const isEmptyRule = winner.subject.startsWith("rule:") && rules.isValid(winner.subject, winner.record.body.value);
     return isEmptyRule ? { ...deleted, winner } : unmerged;
   }
 

@@ -1,7 +1,7 @@
 /** Reads the history for the check of reopenings. The history is expendable: if it cannot be read, it counts as lost. */
 
 import type { Change } from "@arctic/client/schema";
-import type { HistoryStore } from "../../storage/history/history-store.ts";
+import type { HistoryStore } from "./history-store.ts";
 
 /** Returns the changes of one item, newest first. */
 export function changesOfItem(history: HistoryStore, type: string, id: string): Change[] {
