@@ -11,7 +11,15 @@ import {
   type RevokedKey,
   type UndoneChange,
 } from "@arctic/client/schema";
-import { canonicalJson, type LiveRecord, type OperatorKeyId, rfc3339FromMs, versionAt } from "@arctic/core";
+import {
+  type ClientId,
+  canonicalJson,
+  isId,
+  type LiveRecord,
+  type OperatorKeyId,
+  rfc3339FromMs,
+  versionAt,
+} from "@arctic/core";
 import { type Access, basisOf, policySubjectOf } from "@arctic/core/access";
 import { isShadow } from "@arctic/core/internal";
 import { memoized } from "@arctic/core/internal/base";
@@ -52,7 +60,7 @@ export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePl
   const changes = planned.map(({ change }) => change);
   const reinstated = new Set(changes.flatMap((one) => (one.type === "device" && one.reinstate ? one.name : [])));
   for (const change of changes) {
-    if (change.type === "device" && !reinstated.has(change.name)) refuseIfRevoked(peer, change);
+    if (change.type === "device" && !reinstated.has(change.name)) refuseIfRevoked(scene, change);
     if (change.type === "delegation" && requester.command === undefined) refuseOpenGroups(peer, change);
   }
   const deleted = [...policy.revokedKeys.values()].map(({ device }) => device);
@@ -123,8 +131,20 @@ export function revocationOf({ policy, node }: RecordView, publicKey: string): R
   return found && { ...found, revoked_by_name: clientNames(node).get(found.revoked_by) };
 }
 
-function refuseIfRevoked(peer: RecordView, { name, value }: Extract<PolicyChange, { type: "device" }>): void {
-  const revoked = value === null ? undefined : revocationOf(peer, value.public_key);
+/** A stolen credential's key ends when its decisions are undone. No record revokes that key, so only the history tells. */
+function undoingOf({ policy, historyOf }: ChangeScene, device: string, key: string): RevokedKey | undefined {
+  const undoing = historyOf("device", device).find(
+    ({ before, revoked }) => before?.public_key === key && revoked !== undefined && !isId("peer", revoked),
+  );
+  if (undoing === undefined || policy.devices.some(({ public_key }) => public_key === key)) return undefined;
+  const { at, by, by_name } = undoing;
+  return { public_key: key, device, revoked_at: at, revoked_by: by as ClientId, revoked_by_name: by_name };
+}
+
+function refuseIfRevoked(scene: ChangeScene, { name, value }: Extract<PolicyChange, { type: "device" }>): void {
+  if (value === null) return;
+  const { peer } = scene;
+  const revoked = revocationOf(peer, value.public_key) ?? undoingOf(scene, name, value.public_key);
   if (revoked === undefined) return;
   const verb = peer.policy.devices.some((device) => device.name === name) ? "update" : "add";
   throw new Refusal(

@@ -29,6 +29,16 @@ test.each([
   expect(await office.client.allDevices()).not.toEqual(closed);
 });
 
+test("a file from the time of a theft does not bring the thief's device back", async () => {
+  const thief = await office.colleague("thief");
+  const { changed_at } = await add("honest");
+  await add("back-door", thief);
+  await founder.ok(`compose export --out ${office.at("theft.yaml")}`);
+  await founder.ok(`credentials delete thief --decisions-until ${changed_at} --yes`);
+  const applied = await founder.run(`compose apply ${office.at("theft.yaml")} --yes`);
+  expect(applied).toMatchObject({ code: 1, stderr: expect.stringContaining("--reinstate") });
+});
+
 test("a suspension that a colleague repeats outlasts its first author's decisions", async () => {
   const person = await office.colleague("first");
   const { changed_at } = await add("laptop");
