@@ -93,9 +93,7 @@ export class Branches {
     await judge.checkSites();
     for (const site of this.#cluster.running) {
       const opened = (await site.client.allRules()).find((rule) => rule.name === RULE)?.to.join();
-      // Two successors that each move the rule, unaware of each other, leave nothing of its `to`.
-      const isInConflict = async () => (await site.client.allConflicts()).some((conflict) => conflict.name === RULE);
-      if (opened !== `${name}.gateway` && !(opened === undefined && (await isInConflict())))
+      if (opened !== `${name}.gateway`)
         throw new Violation("a rule opens another gateway", `${opened} at ${site.name}`);
       const isValid = (await site.client.allCredentials()).some(({ client_id }) => client_id === this.#founderId);
       if (isValid && factsIn(judge.known).has(FOUNDER_REVOKED))

@@ -4,6 +4,7 @@ import { parseCidr } from "../encoding/cidr.ts";
 import { hasShape, type Shape } from "../encoding/shape.ts";
 import { deviceShape } from "./devices.ts";
 import { domainShape, serverShape } from "./dns.ts";
+import { isSelectorOfPeer } from "./gateway-selectors.ts";
 import { commonPorts, contains, formatPorts, joinPorts, type Match, parsePorts } from "./match.ts";
 import { networkShape } from "./networks.ts";
 import { ruleShape } from "./rules.ts";
@@ -44,12 +45,17 @@ function isValidMerge(subject: string, value: unknown): boolean {
 function mergeGrants(base: Value, earlier: Value, later: Value): Value {
   const kept = itemsOf(later).filter((item) => isIn(earlier, item) || !isIn(base, item));
   if (itemsOf(base).every((item) => isIn(earlier, item) || isIn(later, item))) return kept;
-  const isInside = (list: Value) => (item: Value) => itemsOf(list).some((outer) => covers(outer, item));
-  const added = itemsOf(earlier).filter((item) => !isIn(base, item) && !isIn(later, item));
-  return [...kept.filter(isInside(earlier)), ...added.filter(isInside(later))];
+  const addedBy = (list: Value) => itemsOf(list).filter((item) => !isIn(base, item));
+  const isCoveredBy = (list: Value, item: Value) => addedBy(list).some((outer) => covers(outer, item));
+  return [
+    ...kept.filter((item) => isIn(earlier, item) || isCoveredBy(earlier, item)),
+    ...addedBy(earlier).filter((item) => !isIn(later, item) && isCoveredBy(later, item)),
+  ];
 }
 
 function covers(outer: Value, inner: Value): boolean {
+  // Two gateways have no address in common, so both replacements stay.
+  if (isSelectorOfPeer(String(outer)) && isSelectorOfPeer(String(inner))) return true;
   const [one, other] = [parseCidr(String(outer)), parseCidr(String(inner))];
   return one && other ? contains(one, other) : isSame(outer, inner);
 }
