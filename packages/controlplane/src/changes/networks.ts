@@ -15,6 +15,7 @@ import {
 } from "@arctic/core/access";
 import { hostSelectedBy, ignoresExceptions, selectorOfPeer, selectorsOf } from "@arctic/core/internal";
 import { Refusal } from "../base/refusal.ts";
+import { contentOf } from "../history/copies.ts";
 import { shortNames } from "../plan/effect-text.ts";
 import { type Edit, itemsAfter, untouched } from "../resources/draft.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
@@ -97,11 +98,16 @@ export function planRules(
   );
   const namesBefore = firstNames(policy.networks);
   const namesAfter = firstNames(itemsAfter<Network>(policy.networks, networks));
-  return withTargets(policy, policy.rules, changes).map(({ change, before }) => {
+  const targets = withTargets(policy, policy.rules, changes);
+  const deleted = targets.flatMap(({ change, before }) => (change.value === null && before) || []);
+  const deletedByContent = new Map(deleted.map((rule) => [contentOf("rule", rule), rule]));
+  return targets.map(({ change, before }) => {
     const { name } = change;
     if (change.value === null) return { change, before, facts: {} };
-    const except = change.value.except ?? before?.except?.slice();
-    const opens_gateways = opensGateways(access, { ...change.value, name }, before) || undefined;
+    // A rule that the set renames keeps what the request does not mention.
+    const original = before ?? deletedByContent.get(contentOf("rule", change.value));
+    const except = change.value.except ?? original?.except?.slice();
+    const opens_gateways = opensGateways(access, { ...change.value, name }, original) || undefined;
     const value = {
       ...valueOfRule({ ...change.value, except, opens_gateways }),
       proxy: change.value.proxy === false ? false : undefined,

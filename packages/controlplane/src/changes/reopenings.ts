@@ -38,6 +38,7 @@ import {
   undoneText,
   unnamed,
 } from "../history/closings.ts";
+import { namesChangedBy, renamingSteps } from "../history/copies.ts";
 import { changeIdOf } from "../history/entries.ts";
 import { NAMING_TYPES, Pasts } from "../history/pasts.ts";
 import { apply, type Step } from "../plan/planner.ts";
@@ -46,7 +47,7 @@ import { isDown } from "../records/state-report.ts";
 import type { RecordView } from "../records/view.ts";
 import { accessIn } from "../resources/access.ts";
 import { grantsAccess } from "../resources/grants.ts";
-import { subjectOf } from "../resources/state.ts";
+import { keyOf, subjectOf } from "../resources/state.ts";
 import { recordSubjectOf, resourceOf } from "../resources/table.ts";
 import { stateOfPolicy, stepsOfPlan } from "./effects.ts";
 import type { ChangePlan, ChangeScene } from "./planned.ts";
@@ -71,36 +72,41 @@ export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePl
   const before = stateOfPolicy(policy);
   const steps = stepsOfPlan(before, planned);
   const access = memoized(() => accessIn(apply(before, steps)));
+  const renaming = renamingSteps(steps);
+  if (renaming.some(({ type }) => type === "rule")) refuseIfSiteIsDown(scene);
   // The commands and the dashboard send whole items.
-  if (requester.command === undefined) refuseOmissions(changes, steps, access);
+  if (requester.command === undefined) refuseOmissions(changes, [...steps, ...renaming], access);
   const records = Map.groupBy(
     peer.node.registry.live("policy").filter((record) => !isShadow(record)),
     ({ id }) => policySubjectOf(id),
   );
-  const pasts = memoized(() => new Pasts(scene.historyOfTypes(NAMING_TYPES)));
-  const rules = memoized(() => new Map(before.subjects.flatMap((one) => (one.type === "rule" ? [[one.id, one]] : []))));
-  /** A rule that a file renames is a new rule, with the content of its original. */
-  const closingsOfOriginals = (wanted: Settings) =>
+  const pasts = memoized(
+    () => new Pasts(scene.historyOfTypes(NAMING_TYPES), namesChangedBy(steps, accessIn(before), access())),
+  );
+  const subjects = memoized(() => new Map(before.subjects.map((subject) => [keyOf(subject), subject])));
+  const closingsOfOriginals = (type: string, ownId: string, wanted: Settings) =>
     pasts()
-      .originalsOf(wanted)
-      .filter((name) => name !== wanted.name)
+      .originalsOf(type, wanted)
+      .filter((id) => id !== ownId)
       .flatMap((id) => {
-        const step = { type: "rule", present: rules().get(id), wanted };
-        return closingsUndoneBy(step, pasts().of({ type: "rule", id }), requester, access);
+        const step = { type, present: subjects().get(keyOf({ type, id })), wanted };
+        return closingsUndoneBy(step, pasts().of({ type, id }), requester, access);
       });
-  const undone = steps.flatMap((step) => {
+  const found = [...steps, ...renaming].flatMap((step) => {
     const { type, present, wanted } = step;
     // A new device has no past: a deleted device is guarded by its key and its name.
     if (wanted === undefined || resourceOf(type)?.isLock || (type === "device" && present === undefined)) return [];
     if (present !== undefined && !opens(type, present.settings, wanted, access())) return [];
     const id = present?.id ?? subjectOf(type as "rule", wanted).id;
     const history = scene.historyOf(type, id);
-    const past = NAMING_TYPES.includes(type) ? pasts().of({ type, id }) : history;
-    const ofOriginals = type === "rule" && present === undefined ? closingsOfOriginals(wanted) : [];
+    const isNamed = NAMING_TYPES.includes(type);
+    const past = isNamed ? pasts().of({ type, id }) : history;
+    const ofOriginals = isNamed && present === undefined ? closingsOfOriginals(type, id, wanted) : [];
     const seen = [...closingsUndoneBy(step, past, requester, access), ...ofOriginals];
     const unseen = unseenEdit(peer, records.get(recordSubjectOf(type, id)) ?? [], history, requester);
     return seen.length > 0 || unseen === undefined ? seen.map(undoneFrom) : undoneEdit(peer, unseen, step, id);
   });
+  const undone = [...new Map(found.map((one) => [one.id, one])).values()];
   const [first, ...others] = unnamed(undone, scene.undo);
   if (first === undefined) return undone;
   const more = others.length === 0 ? "" : `, and ${others.length} more`;

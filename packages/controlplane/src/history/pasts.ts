@@ -2,30 +2,31 @@
 
 import type { Settings } from "@arctic/client/portable";
 import type { Change } from "@arctic/client/schema";
-import { canonicalJson } from "@arctic/core";
 import { lanNameOf } from "@arctic/core/access";
 import type { Subject } from "../resources/state.ts";
+import { contentOf, NAME_LISTS, type NameChange, nameChangeIn } from "./copies.ts";
 import { lineagesOf } from "./lineages.ts";
 
 /** The types whose items have names that rules use, or use such names. */
-export const NAMING_TYPES: readonly string[] = ["network", "device", "rule"];
+export const NAMING_TYPES: readonly string[] = ["network", "device", "server", "rule"];
 
-const NAME_LISTS = ["from", "to", "except", "groups"] as const;
-
-interface Rename {
+interface Rename extends NameChange {
   readonly at: string;
-  readonly former: string;
-  readonly name: string;
 }
 
 /** In every result, the newest change comes first, and the settings use today's names. */
 export class Pasts {
   readonly #renames: readonly Rename[];
   readonly #bySubject = new Map<string, Change[]>();
-  readonly #namesByRule = new Map<string, Set<string>>();
+  readonly #planned: readonly NameChange[];
+  readonly #editsByContent = new Map<string | undefined, Change[]>();
 
-  /** @param changes those of {@link NAMING_TYPES}, newest first */
-  constructor(changes: readonly Change[]) {
+  /**
+   * @param changes those of {@link NAMING_TYPES}, newest first
+   * @param planned the names that the request itself changes
+   */
+  constructor(changes: readonly Change[], planned: readonly NameChange[]) {
+    this.#planned = [...new Map(planned.map((one) => [one.former, one])).values()];
     const lineages = lineagesOf(changes);
     // Each member of a renamed group shows the same rename.
     const renames = new Map(lineages.flatMap(renamesIn).map((one) => [`${one.at} ${one.former}`, one]));
@@ -35,9 +36,11 @@ export class Pasts {
       const { type, subject_id: id, after } = past[0] as Change;
       // Deleted devices may have had the name too.
       if (type !== "device" || after !== undefined) this.#bySubject.set(`${type} ${id}`, past);
-      if (type !== "rule") continue;
-      for (const key of past.flatMap(({ before }) => (before ? trafficOf(before) : [])))
-        this.#namesByRule.set(key, (this.#namesByRule.get(key) ?? new Set<string>()).add(id));
+      for (const change of past) {
+        const content = change.before && contentOf(type, change.before);
+        if (content === undefined) continue;
+        if (!this.#editsByContent.get(content)?.push(change)) this.#editsByContent.set(content, [change]);
+      }
     }
   }
 
@@ -45,13 +48,17 @@ export class Pasts {
     return this.#bySubject.get(`${type} ${id}`) ?? [];
   }
 
-  /** Returns the names of the rules that once had these sides and ports, and were then changed or deleted. */
-  originalsOf(rule: Settings): string[] {
-    return [...(this.#namesByRule.get(trafficOf(rule)) ?? [])];
+  /** Returns the ids of the items that were changed or deleted, and of which this item is a copy. A rule may have more ports. */
+  originalsOf(type: string, item: Settings): string[] {
+    const ports = item.ports as readonly string[] | undefined;
+    const hasPortsOf = ({ before }: Change) =>
+      ports === undefined || (before?.ports as string[] | undefined)?.every((port) => ports.includes(port));
+    const edits = this.#editsByContent.get(contentOf(type, item)) ?? [];
+    return [...new Set(edits.filter(hasPortsOf).map(({ subject_id }) => subject_id))];
   }
 
   #withPresentNames(change: Change): Change {
-    const later = this.#renames.filter(({ at }) => at > change.at);
+    const later = [...this.#renames.filter(({ at }) => at > change.at), ...this.#planned];
     if (later.length === 0) return change;
     const presentName = (first: string) =>
       later.reduce((one, { former, name }) => (one === former ? name : one), first);
@@ -65,10 +72,6 @@ export class Pasts {
   }
 }
 
-function trafficOf({ from, to, ports }: Settings): string {
-  return canonicalJson([from, to, ports].map((list) => (list as string[] | undefined)?.toSorted() ?? null));
-}
-
 /** @param lineage oldest first */
 function renamesIn(lineage: readonly Change[]): Rename[] {
   return lineage.flatMap(({ type, at, batch, after, ...change }, index): Rename[] => {
@@ -76,17 +79,11 @@ function renamesIn(lineage: readonly Change[]): Rename[] {
     const before = change.before ?? lineage[index - 1]?.before;
     if (before === undefined || after === undefined) return [];
     const [former, name] = [String(before.name), String(after.name)];
-    if (former !== name) {
+    if (type !== "rule" && former !== name) {
       const ofLan = type === "device" ? [{ at, former: lanNameOf(former), name: lanNameOf(name) }] : [];
       return [{ at, former, name }, ...ofLan];
     }
-    if (batch?.command !== "groups rename") return [];
-    const [lost, gained] = [nameOnlyIn(before, after), nameOnlyIn(after, before)];
-    return lost === undefined || gained === undefined ? [] : [{ at, former: lost, name: gained }];
+    const ofGroup = batch?.command === "groups rename" ? nameChangeIn(before, after) : undefined;
+    return ofGroup === undefined ? [] : [{ at, ...ofGroup }];
   });
-}
-
-function nameOnlyIn(one: Settings, other: Settings): string | undefined {
-  const namesIn = (settings: Settings) => NAME_LISTS.flatMap((field) => (settings[field] ?? []) as string[]);
-  return namesIn(one).find((name) => !namesIn(other).includes(name));
 }

@@ -110,6 +110,38 @@ test.each([
   expect(await refusal(line)).toMatch(/this undoes the change \w+ by bob/);
 });
 
+test.each([
+  ["group", "devices update pia --group interns", /"crew"/g, '"watch"'],
+  ["network", "access update rounds --to 10.7.0.0/25", /"depot"/g, '"store"'],
+  ["server", "names update ledger 10.7.0.11", /"ledger"/g, '"books"'],
+  ["deleted rule", "access delete audit", /"audit"/g, '"review"'],
+])("a file that renames a %s hides no closing", async (type, closing, former, name) => {
+  if (type === "group") {
+    await ok("networks add 10.7.0.0/24 --name depot --peer peer-1");
+    await ok("names add ledger 10.7.0.10");
+    await ok("access allow --name rounds --from crew --to depot");
+    await ok("access allow --name audit --from hq --to ledger --ports ssh");
+  }
+  const file = JSON.stringify(await office.founder.json("compose export"));
+  await bob.ok(`${closing} --yes`);
+  const line = `${applying(JSON.parse(file.replace(former, name)))} --prune`;
+  expect(await refusal(line)).toMatch(/this undoes the change \w+ by bob/);
+});
+
+test("a program that renames a rule drops none of its limits", async () => {
+  await ok("access allow --name before --from hq --to depot --ports http --except 10.7.0.9");
+  const renaming = (value: object) =>
+    office.client.applyChanges([
+      { type: "rule", name: "before", value: null },
+      { type: "rule", name: "after", value: { from: ["hq"], to: ["depot"], ...value } },
+    ]);
+  await expect(renaming({})).rejects.toThrow("field ports");
+  await renaming({ ports: ["http"] });
+  expect(await office.client.allRules()).toContainEqual(
+    expect.objectContaining({ name: "after", except: ["10.7.0.9/32"] }),
+  );
+});
+
 test("a file does not drop the limit with which a colleague created an item", async () => {
   await bob.ok(`${addition("trainee")} --expires 2090-01-01T00:00:00Z`);
   const file = await office.founder.json("compose export");
