@@ -8,7 +8,7 @@ import { type Cidr, formatCidr } from "@arctic/core/cidr";
 import { without } from "@arctic/core/match";
 import {
   formsOf,
-  governedAt,
+  governedIn,
   isAtEnd,
   isGoverned,
   type NamingPolicy,
@@ -51,7 +51,7 @@ export function unnamedAddressRefusal(
         const shrunk = sitesAt(side).filter(({ name }) => names.has(name));
         // If the other end has no named network, the route is open already.
         if (shrunk.length === 0 || sitesAt(side === "source" ? "destination" : "source").length === 0) continue;
-        const governed = governedAt(side, service, after);
+        const governed = governedIn(way[side], side, service, after);
         for (const site of shrunk) {
           const [dropped] = formsOf(site, peerAt(side, service))
             .filter((cidr) => overlaps(cidr, way[side]))

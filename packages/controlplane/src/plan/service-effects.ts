@@ -15,6 +15,7 @@ import {
   peerAt,
   type ServiceTerms,
   type Side,
+  standsForLans,
   waysOf,
 } from "../records/service-openings.ts";
 import type { RecordView } from "../records/view.ts";
@@ -127,20 +128,22 @@ function partsOf(end: Cidr, side: Side, service: ServiceTerms, states: readonly 
     return new Map(sites.map((site) => [isAt(site, peer) ? site.cidr : formatCidr(site.addresses), site]));
   });
   const all = new Map(sitesByState.toReversed().flatMap((sites) => [...sites]));
+  const unnamed = states.map((named): Standing => (standsForLans(end, side, service, named) ? "governed" : "plain"));
   const parts = [...all].map(([cidr, site]): Part => {
-    const absent = site.device === undefined ? "plain" : "uncovered";
-    const standingOf = (found: Site | undefined): Standing =>
-      found === undefined ? absent : isGoverned(found, side, service) ? "governed" : "plain";
+    const standingOf = (found: Site | undefined, at: number): Standing => {
+      if (found === undefined) return site.device === undefined ? (unnamed[at] as Standing) : "uncovered";
+      return isGoverned(found, side, service) ? "governed" : "plain";
+    };
     return {
       text:
         site.name === site.device
           ? site.name
           : `${site.name} (${isAround(site) ? formatCidr(end) : formatCidr(site.addresses)})`,
-      standings: sitesByState.map((sites) => standingOf(sites.get(cidr))),
+      standings: sitesByState.map((sites, at) => standingOf(sites.get(cidr), at)),
     };
   });
   if ([...all.values()].some(isAround) || states.some((named) => namesDevices(end, named))) return parts;
-  return [...parts, { text: restText(end, parts.length > 0, service), standings: states.map(() => "plain") }];
+  return [...parts, { text: restText(end, parts.length > 0, service), standings: unnamed }];
 }
 
 function restText(end: Cidr, hasParts: boolean, { follows_rules }: ServiceTerms): string {

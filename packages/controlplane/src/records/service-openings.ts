@@ -3,6 +3,7 @@
  *
  * - A route covers devices only if it names them: its network lies inside a range of devices, or behind a device.
  * - A service that follows the rules opens only connections with an end outside the named networks and devices.
+ * - If the source peer has named LANs, a route without a source leads no other client into a named network.
  */
 
 import type { PlannedService } from "@arctic/client/schema";
@@ -109,7 +110,7 @@ export function waysOf({ routes, requires_interface }: ServiceTerms): Way[] {
 export function openingsOf(service: ServiceTerms, named: Named): Opening[] | undefined {
   const parts = waysOf(service).map((way) => {
     const covered = (side: Side) => without(way[side], namesDevices(way[side], named) ? [] : named.deviceRanges);
-    const plain = (side: Side) => without(way[side], governedAt(side, service, named));
+    const plain = (side: Side) => without(way[side], governedIn(way[side], side, service, named));
     const isWhole = (side: Side, cidrs: readonly Cidr[]) => cidrs[0]?.prefix === way[side].prefix;
     const whole = { source: covered("source"), destination: covered("destination") };
     const isOpen = !service.follows_rules || SIDES.some((side) => isWhole(side, plain(side)));
@@ -149,9 +150,21 @@ export function isAtEnd(site: Site, end: Cidr, peer: string): boolean {
   return !site.isInternet && formsOf(site, peer).some((cidr) => matches(cidr, end));
 }
 
-export function governedAt(side: Side, service: ServiceTerms, { access, deviceRanges }: Named): Cidr[] {
-  const lans = access.networks.filter((site) => site.device === undefined && isGoverned(site, side, service));
-  return [...deviceRanges, ...lans.flatMap((site) => formsOf(site, peerAt(side, service)))];
+/** Whether one end of a route is a missing source, at a peer that has named LANs. */
+export function standsForLans(end: Cidr, side: Side, { source_peer_id }: ServiceTerms, { access }: Named): boolean {
+  const isLan = (site: Site) => site.device === undefined && isAt(site, source_peer_id);
+  return (
+    side === "source" &&
+    end.prefix === 0 &&
+    access.networks.some((site) => isLan(site) && isAtEnd(site, end, source_peer_id))
+  );
+}
+
+/** Returns the addresses at one end of a route for which the rules may decide. */
+export function governedIn(end: Cidr, side: Side, service: ServiceTerms, named: Named): Cidr[] {
+  if (standsForLans(end, side, service, named)) return [end];
+  const lans = named.access.networks.filter((site) => site.device === undefined && isGoverned(site, side, service));
+  return [...named.deviceRanges, ...lans.flatMap((site) => formsOf(site, peerAt(side, service)))];
 }
 
 /** Whether any of the networks has an address of a service's routes at one side. */

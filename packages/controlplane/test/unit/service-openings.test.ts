@@ -41,13 +41,21 @@ test("between named networks, a service carries what the rules allow, and otherw
   const names = named([OFFICE, LAB], [{ name: "web", from: ["office"], to: ["lab"], ports: ["tcp/443"] }]);
   expect(portsOf(service(), names, "10.1.0.5", "10.9.1.5")).toBe("tcp/443");
   expect(portsOf(service(), names, "10.1.0.5", "10.9.2.5")).toBe("all");
-  expect(portsOf(service(), names, "10.7.0.5", "10.9.1.5")).toBe("all");
+  expect(portsOf(service(), names, "10.7.0.5", "10.9.2.5")).toBe("all");
   expect(portsOf(service({ follows_rules: false }), names, "10.1.0.5", "10.9.1.5")).toBe("all");
   expect(openedBy(service(), names)).toEqual([
     "office (10.1.0.0/24) → the rest of 10.9.0.0/16: all ports, by the service wide",
-    "any unnamed address → lab (10.9.1.0/24): all ports, by the service wide",
     "any unnamed address → the rest of 10.9.0.0/16: all ports, by the service wide",
   ]);
+});
+
+test("a route without a source opens a named network to no stranger of a site with a named LAN", () => {
+  const fromStranger = (terms: ServiceTerms, networks: Network[]) =>
+    portsOf(terms, named(networks), "10.7.0.5", "10.9.1.5");
+  const naming = service({ routes: [{ source_cidr: "10.7.0.0/24", dest_cidr: "10.9.0.0/16" }] });
+  expect(fromStranger(service(), [OFFICE, LAB])).toBe("");
+  expect(fromStranger(naming, [OFFICE, LAB])).toBe("all");
+  expect(fromStranger(service(), [LAB])).toBe("all");
 });
 
 test.each([

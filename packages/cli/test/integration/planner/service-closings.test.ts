@@ -102,7 +102,7 @@ test("deleting or shrinking a network opens no service", async () => {
   await ok("networks add 10.3.0.0/24 --name rome --peer peer-2");
   await create("slow", "--dest-cidr 10.2.0.0/24");
   await create("open", "--dest-cidr 10.63.0.0/16");
-  for (const line of ["delete hq", "delete lyon", "update hq --cidr 10.1.0.0/25"])
+  for (const line of ["delete hq", "delete lyon", "update lyon --cidr 10.2.0.0/25"])
     expect(await refusal(`networks ${line} --yes`)).toContain("the service slow would open all ports");
   await expect(program.deleteNetwork("hq")).rejects.toMatchObject({ code: "CONFLICT" });
   await ok("networks delete rome --yes");
