@@ -1,9 +1,9 @@
 /**
  * Keeps a restored peer closed. Its backup may contain devices, rules, services and credentials that were removed since,
- * so the peer admits none of them until a member has returned the later changes, or root on the host has accepted the backup.
+ * so the peer admits none of them until the members have returned the later changes, or root on the host has accepted the backup.
  * The state that the restore has replaced returns its changes too, because no member may have received them.
  */
-import { isReport } from "@arctic/controlplane/agent";
+import { isDown, isReport } from "@arctic/controlplane/agent";
 import type { ClusterNode, Input, PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault } from "@arctic/core/faults";
 import { DEVICE_LOG } from "@arctic/core/internal";
@@ -110,7 +110,10 @@ export class RestoreHold {
     }
   }
 
-  /** Releases the peer once a member of the backup that is not held itself has answered, and its records have arrived. */
+  /**
+   * Releases the peer once a member of the backup that is not held itself has answered, and its records have arrived. Every
+   * other member must be running too, because it may be the only one that has received a removal.
+   */
   #awaitWitness(peer: HeldPeer): void {
     const clock = this.#clock;
     const askedLinks = new Map<string, number>();
@@ -127,8 +130,14 @@ export class RestoreHold {
         stop();
         return;
       }
-      const linked = this.#witnessesOf(peer).filter(({ link }) => link !== undefined);
-      if (!linked.some(({ peerId }) => peerId === witness?.id)) witness = undefined;
+      const members = this.#witnessesOf(peer);
+      const linked = members.filter(({ link }) => link !== undefined);
+      const areAllRunning = members.every((view) => view.link !== undefined || (view.reachedBy > 0 && !isDown(view)));
+      if (!areAllRunning || !linked.some(({ peerId }) => peerId === witness?.id)) witness = undefined;
+      if (!areAllRunning) {
+        askedLinks.clear();
+        return;
+      }
       if (witness === undefined) {
         for (const { peerId, link } of linked) ask(peerId, String(link)).catch(() => undefined);
         return;

@@ -176,6 +176,30 @@ describe("a backup and its restore", () => {
     client.close();
   });
 
+  it("stays on hold while the only member that knows of a removal is down", async () => {
+    const { a, b, c, madeA } = await cluster();
+    const client = a.client(authOf(madeA));
+    await client.putNetwork("lab", { cidr: "10.7.0.0/24", peer_ids: [madeA.peer_id] });
+    const atC = c.client(authOf(madeA));
+    await until("c has the network", async () => (await atC.allNetworks()).length === 1);
+    const file = join(directory, "a.backup");
+    await command("backup", file, "a");
+    for (const agent of [a, b]) await agent.end("SIGKILL");
+    await atC.deleteNetwork("lab");
+    await c.end("SIGKILL");
+
+    restore(file, stateOf("a"));
+    const restored = await start("a", a.port);
+    await start("b", b.port);
+    await setTimeout(5_000);
+    expect(restored.lines("peer.released_after_restore")).toEqual([]);
+    await start("c", c.port);
+    await until("a is released", () => restored.lines("peer.released_after_restore")[0]);
+    const again = restored.client(authOf(madeA));
+    expect(await again.allNetworks()).toEqual([]);
+    for (const one of [client, atC, again]) one.close();
+  });
+
   it.each([1, 2])("keeps closed what only the replaced state had closed, after %i restores", async (restores) => {
     const { a, b, c, madeA, madeB } = await cluster();
     const client = a.client(authOf(madeA));
@@ -196,6 +220,7 @@ describe("a backup and its restore", () => {
     for (let count = 0; count < restores; count += 1) restore(file, stateOf("a"));
     const restored = await start("a", a.port);
     await start("b", b.port);
+    await start("c", c.port);
     await until("a is released", () => restored.lines("peer.released_after_restore")[0]);
     const again = restored.client(authOf(madeA));
     expect(await again.allNetworks()).toEqual([]);
