@@ -12,6 +12,7 @@ import { PolicyCommand } from "../../access/policy-command.ts";
 import { dryRunFlags, effectLines, effectsOf } from "../../access/preview.ts";
 import { deviceFieldsFrom } from "../../devices/flags.ts";
 import { warn } from "../../devices/warnings.ts";
+import { readHistory } from "../../history/configuration.ts";
 import { EXIT, Failure, usageFailure } from "../../host/failure.ts";
 import { readText } from "../../host/files.ts";
 import { confirm } from "../../host/prompt.ts";
@@ -142,7 +143,7 @@ export default class DevicesImport extends PolicyCommand {
     const defaults = deviceFieldsFrom({ peer: gateway.id, group: flags.group }, peers);
     const { out = ".", reinstate } = flags;
     // A row without a key would give a deleted device a new key.
-    const formerNames = new Set(reinstate ? [] : (await client.allRevokedKeys()).map(({ device }) => device));
+    const formerNames = new Set(reinstate ? [] : await formerDeviceNames(client));
     const isDeleted = (name: string): boolean => formerNames.has(name) && !existing.has(name);
     const files: PendingFile[] = [];
     const changes = rows.flatMap((row): PolicyChange[] => {
@@ -159,7 +160,9 @@ export default class DevicesImport extends PolicyCommand {
     if (kept.length > 0) notes.push(`Skipped, because they already exist: ${shortNames(kept)}.`);
     const deleted = rows.map(({ name }) => name).filter(isDeleted);
     if (deleted.length > 0)
-      notes.push(`Skipped, because they were deleted: ${shortNames(deleted)}. To add them again, add --reinstate.`);
+      notes.push(
+        `Skipped, because they were deleted or renamed: ${shortNames(deleted)}. To add them again, add --reinstate.`,
+      );
     if (!(await this.#mayImport(client, changes, notes, flags))) return;
 
     saveKeys(files);
@@ -220,4 +223,11 @@ function changeText(change: PolicyChange): string {
   const { name, value } = change as { name: string; value: DeviceInput };
   const addresses = [value.address ?? [], lansBehind(value)].flat().join(", ");
   return `add ${name}${addresses && ` (${addresses})`}${value.groups?.length ? ` to ${value.groups.join(", ")}` : ""}`;
+}
+
+/** A revoked key has only its device's last name, so the names before a rename come from the history. */
+async function formerDeviceNames(client: Client): Promise<string[]> {
+  const [keys, { changes }] = await Promise.all([client.allRevokedKeys(), readHistory(client, () => false)]);
+  const deletions = changes.filter(({ type, action }) => type === "device" && action === "deleted");
+  return [...keys.map(({ device }) => device), ...deletions.map(({ name }) => name)];
 }

@@ -123,8 +123,10 @@ test("a list adds all its devices or none, and a second run completes a lost fil
   expect(readFileSync(path, "utf8")).toBe(file);
 
   await office.client.deleteDevice("dora");
+  await office.founder.ok("devices update carl --name carlo --yes");
+  await office.client.deleteDevice("carlo");
   rmSync(path);
-  expect((await imported(list, flags)).said).toContain("they were deleted: dora");
+  expect((await imported(list, flags)).said).toContain("they were deleted or renamed: carl, dora");
   expect(await names()).not.toContain("dora");
 });
 
