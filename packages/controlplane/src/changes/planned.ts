@@ -23,6 +23,8 @@ export interface ChangeScene {
   /** The devices in the caller's signed records. Another agent may have chosen their addresses. */
   readonly signedDevices: () => readonly Device[];
   readonly requester: Requester;
+  /** The members that have just failed to answer, although they do not count as down yet. */
+  readonly silent: readonly PeerId[];
   /** The ids of the changes that the request may undo. */
   readonly undo: readonly string[];
   /** Returns an item's changes in this peer's history, newest first. */

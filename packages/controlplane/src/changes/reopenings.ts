@@ -55,8 +55,15 @@ import type { ChangePlan, ChangeScene } from "./planned.ts";
 /** The value with which a request removes a restricting field. */
 const KEYWORDS: Readonly<Record<string, string>> = { expires_at: '"never"', ports: '["all"]', groups: "[]" };
 
-/** Returns the closings that the plan undoes. Throws Refusal unless the request names each of them. */
-export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePlan): UndoneChange[] {
+export interface Reopenings {
+  /** The closings that the request names, and undoes. */
+  readonly undoes: UndoneChange[];
+  /** True if the plan renames an item, which needs every site. */
+  readonly isRename: boolean;
+}
+
+/** Throws Refusal unless the request names each closing that the plan undoes. */
+export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePlan): Reopenings {
   const { peer, policy, requester } = scene;
   const changes = planned.map(({ change }) => change);
   const reinstated = new Set(changes.flatMap((one) => (one.type === "device" && one.reinstate ? one.name : [])));
@@ -66,14 +73,18 @@ export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePl
   }
   const deleted = [...policy.revokedKeys.values()].map(({ device }) => device);
   for (const { code, message } of inheritedNames(draft, deleted, reinstated)) throw new Refusal(code, message);
-  if (requester.command === "groups rename" || planned.some(({ renames }) => renames)) refuseIfSiteIsDown(scene);
-  if (!mayBeStale(requester) || planned.every(({ facts }) => facts === undefined)) return [];
-
-  const before = stateOfPolicy(policy);
-  const steps = stepsOfPlan(before, planned);
-  const access = memoized(() => accessIn(apply(before, steps)));
+  const isCopied = mayBeStale(requester) && planned.some(({ facts }) => facts !== undefined);
+  const before = isCopied ? stateOfPolicy(policy) : undefined;
+  const steps = before === undefined ? [] : stepsOfPlan(before, planned);
   const renaming = renamingSteps(steps);
-  if (renaming.some(({ type }) => type === "rule")) refuseIfSiteIsDown(scene);
+  const isRename =
+    requester.command === "groups rename" ||
+    planned.some(({ renames }) => renames) ||
+    renaming.some(({ type }) => type === "rule");
+  if (isRename) refuseIfSiteIsDown(scene);
+  if (before === undefined) return { undoes: [], isRename };
+
+  const access = memoized(() => accessIn(apply(before, steps)));
   // The commands and the dashboard send whole items.
   if (requester.command === undefined) refuseOmissions(changes, [...steps, ...renaming], access);
   const records = Map.groupBy(
@@ -108,7 +119,7 @@ export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePl
   });
   const undone = [...new Map(found.map((one) => [one.id, one])).values()];
   const [first, ...others] = unnamed(undone, scene.undo);
-  if (first === undefined) return undone;
+  if (first === undefined) return { undoes: undone, isRename };
   const more = others.length === 0 ? "" : `, and ${others.length} more`;
   const ids = JSON.stringify(idsOf([first, ...others]).slice(0, 10));
   throw new Refusal(
@@ -119,8 +130,11 @@ export function checkReopenings(scene: ChangeScene, { planned, draft }: ChangePl
 }
 
 /** A restriction that somebody makes at a site that is cut off would use the former name, and so have no effect. */
-function refuseIfSiteIsDown({ peer, undo }: ChangeScene): void {
-  const down = peer.otherAgents().flatMap((view) => (isDown(view) ? peer.nameOf(view.peerId) : []));
+function refuseIfSiteIsDown({ peer, silent, undo }: ChangeScene): void {
+  const down = peer
+    .otherAgents()
+    .filter((view) => isDown(view) || silent.includes(view.peerId))
+    .map(({ peerId }) => peer.nameOf(peerId));
   const named = undo.map((id) => id.toLowerCase());
   const [site] = down.filter((name) => !named.includes(name.toLowerCase()));
   if (site === undefined || named.includes(ALL_CHANGES)) return;

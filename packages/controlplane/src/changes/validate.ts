@@ -1,6 +1,6 @@
 /** Validates changes against the state that they would produce together. */
 
-import { type UndoneChange, valueOfDefaults } from "@arctic/client/schema";
+import { valueOfDefaults } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import { DEVICE_DEFAULTS, deviceVersionsIn, LEVEL, levelOf, type Policy } from "@arctic/core/access";
 import { Refusal } from "../base/refusal.ts";
@@ -19,15 +19,12 @@ import { etagOfDefaults, type Requested } from "./items.ts";
 import { planClusterDomain, planDomains, planServers } from "./names.ts";
 import { planNetworks, planRules } from "./networks.ts";
 import { type ChangePlan, type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
-import { checkReopenings } from "./reopenings.ts";
+import { checkReopenings, type Reopenings } from "./reopenings.ts";
 import { planBlocks, planDelegation } from "./sign-in.ts";
 import { needsWrite } from "./statements.ts";
 import { planSuspensions } from "./suspensions.ts";
 
-export interface ValidPlan extends ChangePlan {
-  /** The closings that the request names, and undoes. */
-  readonly undoes: UndoneChange[];
-}
+export type ValidPlan = ChangePlan & Reopenings;
 
 /** Throws Refusal for the first change that cannot be stored. */
 export function validateChanges(scene: ChangeScene, changes: readonly Requested[]): ValidPlan {
@@ -78,7 +75,7 @@ export function validateChanges(scene: ChangeScene, changes: readonly Requested[
   ].flat();
   const byChange = new Map(all.map((planned) => [planned.change, planned]));
   const plan = { planned: changes.map((change) => byChange.get(change) as Planned), draft };
-  return { ...plan, undoes: checkReopenings(scene, plan) };
+  return { ...plan, ...checkReopenings(scene, plan) };
 }
 
 /** A service whose target has left the cluster carries nothing. */

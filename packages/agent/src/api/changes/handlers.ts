@@ -1,28 +1,27 @@
 /** Validates change sets, and stores each of them in one transaction. */
 
-import type { ChangeSetOutcome, PlannedService, PolicyChange } from "@arctic/client/schema";
+import type { ChangeSetOutcome, PolicyChange } from "@arctic/client/schema";
 import { ALL_CHANGES, apply, resourceOf } from "@arctic/controlplane";
 import {
   effectsAt,
-  type Planned,
   type Requested,
   stateOfPolicy,
   stepsOfPlan,
   type Unsigned,
   unsignedSetOf,
+  type ValidPlan,
 } from "@arctic/controlplane/agent";
-import type { SignedRecord } from "@arctic/core";
 import { decisionsInBody } from "../access/decision.ts";
 import { checkLicense } from "../access/license-state.ts";
 import { throwIfRejected } from "../http/refusals.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
-import { announcementsFor, planChanges } from "./plan.ts";
+import { announcementsFor, type Extras, planChanges, silentMembers } from "./plan.ts";
 import { signedSetOf } from "./signed-set.ts";
 
 export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> = {
   checkChanges: async (call) => {
     await announcementsFor(call, call.body.changes);
-    const { outcome, planned } = validated(call, [ALL_CHANGES], [], call.body.services);
+    const { outcome, planned } = validated(call, { undo: [ALL_CHANGES], services: call.body.services });
     const before = stateOfPolicy(call.peer().policy);
     const after = apply(before, stepsOfPlan(before, planned));
     return reply({
@@ -33,7 +32,11 @@ export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> 
   applyChanges: async (call) => {
     await announcementsFor(call, call.body.changes);
     const attached = decisionsInBody(call.peer(), call.caller, call.body.records);
-    const { outcome, unsigned } = validated(call, call.body.undo, attached ?? []);
+    const extras = { undo: call.body.undo, signed: () => attached ?? [] };
+    const first = validated(call, extras);
+    const { outcome, unsigned } = first.isRename
+      ? validated(call, { ...extras, silent: await silentMembers(call) })
+      : first;
     if (outcome.changed > 0)
       throwIfRejected(call.peer().feed({ type: "decide", records: signedSetOf(call, unsigned, attached) }));
     return reply(outcome, { changed: outcome.changed });
@@ -43,21 +46,19 @@ export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> 
 /** Runs every check that does not depend on signatures. Throws Refusal. */
 function validated(
   call: Call<"applyChanges"> | Call<"checkChanges">,
-  undo: readonly string[] | undefined,
-  signed: readonly SignedRecord[],
-  services?: readonly PlannedService[],
-): { outcome: ChangeSetOutcome; unsigned: Unsigned; planned: readonly Planned[] } {
+  extras: Extras,
+): ValidPlan & { outcome: ChangeSetOutcome; unsigned: Unsigned } {
   const peer = call.peer();
   const changes = call.body.changes.map((change): Requested => {
     const { if_match, if_new } = change as { readonly if_match?: string; readonly if_new?: boolean };
     return { ...change, conditions: { if_match, if_none_match: if_new === true ? "*" : undefined } };
   });
-  const plan = planChanges(call, changes, { joining: call.body.joining, services, undo, signed: () => signed });
+  const plan = planChanges(call, changes, { ...extras, joining: call.body.joining });
   const changed = plan.planned.filter(({ facts }) => facts !== undefined);
   if (changed.some(({ change }) => !removesAccess(change)))
     checkLicense(peer, { license: "needed", effect: "write" }, call.caller);
   const outcome = { changed: changed.length, undoes: plan.undoes };
-  return { outcome, unsigned: unsignedSetOf(peer, plan), planned: plan.planned };
+  return { ...plan, outcome, unsigned: unsignedSetOf(peer, plan) };
 }
 
 function removesAccess({ type, value }: PolicyChange): boolean {

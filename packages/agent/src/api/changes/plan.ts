@@ -11,12 +11,13 @@ import { openTickets } from "../tickets/open-tickets.ts";
 
 type Request = Pick<Call<"applyChanges">, "peer" | "context" | "caller">;
 
-interface Extras {
+export interface Extras {
   readonly joining?: readonly PeerId[] | undefined;
   readonly services?: readonly PlannedService[] | undefined;
   /** The records that the caller has signed for the request. */
   readonly signed?: () => readonly SignedRecord[];
   readonly undo?: readonly string[] | undefined;
+  readonly silent?: readonly PeerId[];
 }
 
 /** Throws Refusal for the first change that cannot be stored. */
@@ -25,7 +26,7 @@ export function planChanges(call: Request, changes: readonly Requested[], extras
 }
 
 function sceneOf({ peer: getPeer, context, caller }: Request, extras: Extras): ChangeScene {
-  const { joining = [], signed = () => [], undo = [] } = extras;
+  const { joining = [], signed = () => [], undo = [], silent = [] } = extras;
   const peer = getPeer();
   let invited: ReadonlySet<string> | undefined;
   return {
@@ -40,9 +41,29 @@ function sceneOf({ peer: getPeer, context, caller }: Request, extras: Extras): C
     signedDevices: () => deviceVersionsIn(signed().flatMap((record) => (isTombstone(record) ? [] : record))),
     requester: { client: caller?.clientId, command: batchFrom(caller?.batch)?.command },
     undo,
+    silent,
     historyOf: (type, id) => changesOfItem(context.history, type, id),
     historyOfTypes: (types) => changesOfTypes(context.history, types),
   };
+}
+
+const ANSWER_MS = 4_000;
+/** A member answers a call that it does not know with an error, which is an answer too. */
+const ROLL_CALL = '{"question":"is_there"}';
+
+/** Returns the linked members that do not answer now. The failure detector needs longer to notice a cut. */
+export async function silentMembers({ peer, context: { clock } }: Request): Promise<PeerId[]> {
+  const linked = peer()
+    .otherAgents()
+    .filter(({ link }) => link !== undefined);
+  const silent = new Set(linked.map(({ peerId }) => peerId));
+  const calls = linked.map(async ({ peerId }) => {
+    if ((await peer().call(peerId, ROLL_CALL)).type === "answered") silent.delete(peerId);
+  });
+  const { promise: timeUp, resolve } = Promise.withResolvers<void>();
+  const cancel = clock.after(ANSWER_MS, resolve);
+  await Promise.race([Promise.all(calls), timeUp]).finally(cancel);
+  return [...silent];
 }
 
 /** A gateway adds its data plane to its record some seconds after it has joined. */
