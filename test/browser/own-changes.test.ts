@@ -120,7 +120,7 @@ describeInBrowser("the dashboard, if its lists arrive late", () => {
     await client.deleteService(id);
     await answered;
     // The page shows this rule only after it has handled the late response.
-    await client.putRule("later", { from: ["all"], to: ["hq"] });
+    await client.putRule("later", { from: ["all"], to: ["hq"], ports: ["ssh"] });
     await follow("Access");
     await row("later").waitFor();
     await follow("Services");
