@@ -26,9 +26,9 @@ const SOURCES = {
 await main(async () => {
   await setup({ debian: trafficPackages });
   // An installation mostly waits, for the registry or for an emulated path.
-  const results = await Promise.allSettled(Object.keys(SOURCES).map(checkSource));
+  const results = await Promise.allSettled([...Object.keys(SOURCES).map(checkSource), checkLibraries()]);
   for (const result of results) if (result.status === "rejected") throw result.reason;
-  process.stdout.write(`${Object.keys(SOURCES).length} passed, 0 failed\n`);
+  process.stdout.write(`${results.length} passed, 0 failed\n`);
 });
 
 async function checkSource(name) {
@@ -41,6 +41,24 @@ async function checkSource(name) {
     await step(`${name}: they form a cluster and carry traffic`, () => carryTraffic(folder));
   } finally {
     await rm(folder, { recursive: true, force: true });
+  }
+}
+
+/** Runs the command in each library's README, in an empty project. */
+async function checkLibraries() {
+  for (const name of ["core", "client", "host", "team"]) {
+    const folder = await mkdtemp(join(tmpdir(), "arctic-library-"));
+    const [command] = /npm install \$\([^`\n]*/.exec(readFileSync(join(root, "packages", name, "README.md"), "utf8"));
+    try {
+      await step(`${name}: the README's command installs it`, async () => {
+        writeFileSync(join(folder, "package.json"), "{}");
+        const options = { cwd: folder, env: { CHECKOUT: root } };
+        await runOrFail("sh", ["-c", command.replace("/path/to/arctic", '"$CHECKOUT"')], options);
+        await runOrFail(pinnedNode(), ["--input-type=module", "-e", `import "@arctic/${name}"`], options);
+      });
+    } finally {
+      await rm(folder, { recursive: true, force: true });
+    }
   }
 }
 
