@@ -9,12 +9,14 @@ export {
   MOST_KEPT,
   signCheckpoint,
 } from "./node/fleet/checkpoint.ts";
-export { deletionCheckpointKind, serialOf, signDeletionCheckpoint } from "./node/fleet/expired-deletions.ts";
+export { Dots } from "./node/fleet/dots.ts";
 export { signForgotten } from "./node/fleet/forgotten.ts";
 export { type Lease, leaseIn, signLease } from "./node/fleet/lease.ts";
 export { RENEWED_AFTER } from "./node/fleet/leases.ts";
+export { obsoleteIn, obsoleteKind, signObsolete } from "./node/fleet/obsolete-writes.ts";
 export { createFleetNode, createFleetRegistry, withPresence } from "./node/fleet-node.ts";
 export { beginSyncCheck, hasBacklog } from "./node/records-node.ts";
 export { BUCKETS } from "./registry/digest.ts";
 export { frozenBeside } from "./registry/entry.ts";
 export { issueRecord } from "./registry/record.ts";
+export { expiryOfKey, withExpiry } from "./trust/invites.ts";

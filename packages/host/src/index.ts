@@ -15,7 +15,7 @@ export * from "./types.ts";
  * await node.services.put("web", { host: "10.0.0.5", port: 443 });
  * ```
  */
-export function openNode<const K extends Kinds, const S extends SharedSchemas = NoSchemas>(
+export function openNode<const K extends Kinds = NoSchemas, const S extends SharedSchemas = NoSchemas>(
   options: NodeOptions<K, number | string | ListenOptions, S>,
 ): Promise<HostNode<K, S>> {
   return openNodeOn(serverPlatform, options);

@@ -4,6 +4,7 @@ export type { InvalidItem, Item } from "./collections/item-copy.ts";
 export type { HostMethods, HostOptions, HostWarning, InviteOptions } from "./device/contract.ts";
 export type { FleetMethods, FleetOptions, SharedInviteOptions } from "./fleet/contract.ts";
 export { createSecret } from "./fleet/secret.ts";
+export type { OpenInvite } from "./membership/invite.ts";
 export type {
   Change,
   Entry,

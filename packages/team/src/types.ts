@@ -7,6 +7,7 @@ export {
   type JoinFailure,
   type ListenOptions,
   memoryBackend,
+  type OpenInvite,
   type PortLike,
   type SocketLike,
 } from "@arctic/host/internal";

@@ -6,10 +6,11 @@ import { SyncChecks, type SyncStatus } from "./dissemination/sync-checks.ts";
 import type { Extension } from "./extension.ts";
 import { Presence } from "./failure-detection/presence.ts";
 import { checkpointKind } from "./fleet/checkpoint.ts";
-import { deletionCheckpointKind } from "./fleet/expired-deletions.ts";
 import { Fleet } from "./fleet/fleet.ts";
 import { forgottenKind } from "./fleet/forgotten.ts";
 import { leaseKind } from "./fleet/lease.ts";
+import { obsoleteKind } from "./fleet/obsolete-writes.ts";
+import { deletionCheckpointKind } from "./fleet/stored/deletion-checkpoints.ts";
 import { Node } from "./node.ts";
 import { recordsKindTable } from "./records-node.ts";
 import { NodeState } from "./state/state.ts";
@@ -47,5 +48,5 @@ export function createFleetRegistry(options: Pick<NodeOptions, "crypto" | "kinds
 }
 
 function fleetKinds({ kinds = [] }: Pick<NodeOptions, "kinds">): KindTable {
-  return recordsKindTable([...kinds, leaseKind, checkpointKind, forgottenKind, deletionCheckpointKind]);
+  return recordsKindTable([...kinds, leaseKind, checkpointKind, forgottenKind, obsoleteKind, deletionCheckpointKind]);
 }

@@ -404,6 +404,7 @@ export class Node implements ClusterNode {
     const own = this.#state.registry.hashes;
     this.#own.compared(DIGEST_GROUPS.every((group) => own[group] === message.hashes[group]));
     this.#antiEntropy.handleHeartbeat(link, message);
+    this.syncChecks?.handleHeartbeat(link, message);
     return undefined;
   }
 

@@ -72,13 +72,14 @@ export function versionAt(version: number): Millis {
 }
 
 /**
- * The version of an owner's next write. Ignores a previous version that is more than `aheadMs` ahead of the clock.
+ * The version of an owner's next write. It exceeds the previous version, even if the clock was set back. With `aheadMs`, it
+ * ignores a previous version that is further ahead of the clock.
  * @example
  * ```ts
  * const version = nextVersion(held?.version, Date.now());
  * ```
  */
-export function nextVersion(previous: number | undefined, now: Millis, aheadMs = LIMITS.versionAheadMs): number {
+export function nextVersion(previous: number | undefined, now: Millis, aheadMs = Number.POSITIVE_INFINITY): number {
   const fromClock = Math.floor(now) * VERSION_PER_MS;
   const counts = previous !== undefined && versionAt(previous) <= now + aheadMs;
   return counts ? Math.max(previous + 1, fromClock) : fromClock;

@@ -9,6 +9,8 @@ export type HostErrorCode =
   | "invite_invalid"
   /** A join failed. The error's `reason` says why. */
   | "not_admitted"
+  /** A node without a store has closed, and no other member is known to have its last writes. */
+  | "not_delivered"
   | "store_in_use"
   | "store_failed"
   | "closed"

@@ -2,20 +2,22 @@
 const MOST_SPLICED = 32;
 
 /** A sorted list of keyed values. It rereads only the keys that were invalidated. */
-export class SortedView<T> {
+export class SortedView<T, Shown> {
   readonly #read: (key: string) => T | undefined;
   readonly #compare: (a: T, b: T) => number;
+  readonly #show: (value: T) => Shown;
   readonly #listedByKey = new Map<string, T>();
   readonly #outdated = new Set<string>();
-  /** Neither shared nor frozen: the runtimes copy a frozen array much more slowly. */
-  #sorted: T[] = [];
-  #list: readonly T[] | undefined;
+  /** The values as of the last `update`, and what each of them shows. `update` changes both arrays in place. */
+  sorted: T[] = [];
+  shown: Shown[] = [];
 
   /**
    * @param read returns a key's current value, which must be the same object as long as it has not changed
    * @param compare must not consider the values of two keys equal
    */
-  constructor(read: (key: string) => T | undefined, compare: (a: T, b: T) => number) {
+  constructor(read: (key: string) => T | undefined, compare: (a: T, b: T) => number, show: (value: T) => Shown) {
+    this.#show = show;
     this.#read = read;
     this.#compare = compare;
   }
@@ -26,14 +28,9 @@ export class SortedView<T> {
     else this.#outdated.add(key);
   }
 
-  /** Returns the same frozen list until a value changes, and takes constant time if no key was invalidated. */
-  list(): readonly T[] {
-    if (this.#outdated.size > 0) this.#update();
-    this.#list ??= Object.freeze(this.#sorted.slice());
-    return this.#list;
-  }
-
-  #update(): void {
+  /** Returns true if a value has changed. Takes constant time if no key was invalidated. */
+  update(): boolean {
+    if (this.#outdated.size === 0) return false;
     const removed = new Set<T>();
     const added: T[] = [];
     for (const key of this.#outdated) {
@@ -46,28 +43,36 @@ export class SortedView<T> {
         this.#listedByKey.set(key, after);
         added.push(after);
       }
-      this.#list = undefined;
     }
     this.#outdated.clear();
-    if (removed.size + added.length > MOST_SPLICED) {
+    const changes = removed.size + added.length;
+    if (changes > MOST_SPLICED) {
       // The kept values are already in order, and the runtimes' sort takes advantage of that.
-      const kept = this.#sorted.filter((value) => !removed.has(value));
-      this.#sorted = kept.concat(added).sort(this.#compare);
-      return;
+      const kept = this.sorted.filter((value) => !removed.has(value));
+      this.sorted = kept.concat(added).sort(this.#compare);
+      this.shown = this.sorted.map(this.#show);
+      return true;
     }
     for (const value of removed) {
       const successor = added.findIndex((other) => this.#compare(value, other) === 0);
-      this.#sorted.splice(this.#placeOf(value), 1, ...(successor < 0 ? [] : added.splice(successor, 1)));
+      this.#splice(value, 1, successor < 0 ? [] : added.splice(successor, 1));
     }
-    for (const value of added) this.#sorted.splice(this.#placeOf(value), 0, value);
+    for (const value of added) this.#splice(value, 0, [value]);
+    return changes > 0;
+  }
+
+  #splice(at: T, count: number, values: readonly T[]): void {
+    const place = this.#placeOf(at);
+    this.sorted.splice(place, count, ...values);
+    this.shown.splice(place, count, ...values.map(this.#show));
   }
 
   /** Returns the index of the first listed value that is not less than this value. */
   #placeOf(value: T): number {
     let from = 0;
-    for (let to = this.#sorted.length; from < to; ) {
+    for (let to = this.sorted.length; from < to; ) {
       const middle = (from + to) >> 1;
-      if (this.#compare(this.#sorted[middle] as T, value) < 0) from = middle + 1;
+      if (this.#compare(this.sorted[middle] as T, value) < 0) from = middle + 1;
       else to = middle;
     }
     return from;

@@ -29,8 +29,13 @@ export function compareStamps(a: Stamp, b: Stamp): number {
 
 /** Returns the winning change. */
 export function winnerOf<C extends ItemChange>(changes: readonly C[]): C | undefined {
-  if (changes.length < 2) return changes[0];
-  return changes.toSorted((a, b) => compareStamps(b, a) || b.version - a.version || (a.device < b.device ? 1 : -1))[0];
+  return ranked(changes)[0];
+}
+
+/** Returns the changes with the winner first. */
+export function ranked<C extends ItemChange>(changes: readonly C[]): readonly C[] {
+  if (changes.length < 2) return changes;
+  return changes.toSorted((a, b) => compareStamps(b, a) || b.version - a.version || (a.device < b.device ? 1 : -1));
 }
 
 /** Returns a stamp that beats all known stamps. */

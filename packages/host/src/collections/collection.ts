@@ -5,7 +5,7 @@ import { checkedJson } from "../base/schema.ts";
 import type { InvalidItem, Item } from "./item-copy.ts";
 import { kindsOf } from "./item-record.ts";
 import { hasValue, Items, type ItemsOptions } from "./items.ts";
-import type { CollectionOptions } from "./schema.ts";
+import { type CollectionOptions, DEFAULT_MAX_ITEMS } from "./schema.ts";
 import { Writer, type WriterHost } from "./writer.ts";
 
 /**
@@ -14,7 +14,8 @@ import { Writer, type WriterHost } from "./writer.ts";
  */
 export interface Collection<Input, Output> extends AsyncIterable<readonly Item<Output>[]> {
   /**
-   * Adds or replaces an item, and preserves any stored fields that the schema does not know. `get` and `list` show the
+   * Adds or replaces an item, and preserves any stored fields that the schema does not know. In a team, a top-level field that
+   * this call leaves as it is keeps another device's concurrent edit. `get` and `list` show the
    * change immediately. Resolves once the change is saved locally. If saving fails, reverts the change and rejects with
    * HostError. Other devices receive the change as soon as they are connected.
    * @example
@@ -54,6 +55,7 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
 export interface CollectionHost extends WriterHost {
   readonly me: string;
   readonly onElect?: ItemsOptions["onElect"];
+  readonly onReplace?: ItemsOptions["onReplace"];
   /** The library's word for its cluster. */
   readonly team: string;
   /** Returns the library's own error for a HostError, with the subject in front of its message. */
@@ -70,7 +72,7 @@ export interface CollectionHost extends WriterHost {
 /** A collection, with the methods by which its team updates it. */
 export interface OpenCollection {
   readonly collection: Collection<unknown, unknown>;
-  readonly items: Pick<Items, "size" | "entriesOf">;
+  readonly items: Pick<Items, "size" | "entriesOf" | "entriesByItem">;
   /** Gives an item a checked value, or deletes it. The change shows at once, and is not saved yet. Throws HostError. */
   change(id: string, value: JsonValue | undefined): void;
   /** Applies new or changed records. Ignores records of other collections. */
@@ -84,13 +86,14 @@ export interface OpenCollection {
 }
 
 export function openCollection(name: string, options: CollectionOptions, host: CollectionHost): OpenCollection {
-  const { schema, writers = "everyone" } = options;
+  const { schema, writers = "everyone", maxItems = DEFAULT_MAX_ITEMS } = options;
   const kinds = kindsOf(name).map((kind) => kind.name);
   const listeners = new Listeners();
   const iterators: Iterators = { isClosed: false, wakes: new Set() };
   const mayWrite = (member: string) => writers !== "admins" || host.isAdmin(member);
-  const { memberOf, isHeld, onElect } = host;
-  const items = new Items({ schema, isPerMember: writers === "author", memberOf, mayWrite, isHeld, onElect });
+  const { memberOf, isHeld, onElect, onReplace } = host;
+  const isPerMember = writers === "author";
+  const items = new Items({ schema, isPerMember, memberOf, mayWrite, isHeld, onElect, onReplace });
   const writer = new Writer(name, options, host);
   const apply = (records: readonly LiveRecord[]) => {
     const mine = records.filter(({ kind }) => kinds.includes(kind));
@@ -119,7 +122,13 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const write = async (id: string, readValue: () => JsonValue | undefined) => {
     try {
       const value = readValue();
-      if (value !== undefined || hasValue(items.entriesOf(id, host.me))) change(id, value);
+      const exists = hasValue(items.entriesOf(id, host.me));
+      if (value !== undefined && !exists && items.countBy(host.device) >= maxItems)
+        throw new HostError(
+          "record_quota",
+          `this device has written ${maxItems} of the collection's items: delete some, or raise the collection's maxItems`,
+        );
+      if (value !== undefined || exists) change(id, value);
       await host.saved();
     } catch (error) {
       throw host.errorOf(error, `${name} ${id}`);

@@ -1,7 +1,6 @@
 /**
- * The application's copy of an item. The application may modify the copy before it calls `put`; the next `get` or
- * `list` then returns the saved value again. Only a value that has been read can have been modified, so `list` checks
- * only those values.
+ * The application's copy of an item. The application may modify the copy before it calls `put`; a collection that finds the
+ * copy modified makes a new one.
  */
 import { Snapshot } from "./snapshot.ts";
 
@@ -20,106 +19,35 @@ export interface InvalidItem extends Item<unknown> {
   readonly complaint: string;
 }
 
-/** Without this method, Node, Bun and Deno print `[Getter]` in place of a value. */
-const INSPECT = Symbol.for("nodejs.util.inspect.custom");
-
-/** An item's hidden method that lends its contents. */
-const LEND = Symbol("lend");
-
-/** All items share these accessors, and therefore their hidden class. */
-const ACCESSORS = { value: accessorOf("value"), at: accessorOf("at"), complaint: accessorOf("complaint") };
-
-function accessorOf(
-  name: string,
-): PropertyDescriptor & ThisType<{ [LEND](toAssign: boolean): Record<string, unknown> }> {
-  return {
-    enumerable: true,
-    configurable: true,
-    get() {
-      return this[LEND](false)[name];
-    },
-    set(value: unknown) {
-      this[LEND](true)[name] = value;
-    },
-  };
-}
-
 export class ItemCopy {
-  /** An object whose `value` and `at` are accessors. */
   readonly item: Item<unknown> | InvalidItem;
-  /** The item's saved `id` and `by`. */
+  /** The item's fields, as they were made. */
   readonly id: string;
   readonly by: string;
+  readonly value: unknown;
   readonly isValid: boolean;
-  readonly #make: () => Item<unknown> | InvalidItem;
-  readonly #onLend: (copy: ItemCopy) => void;
-  #contents: Item<unknown> | InvalidItem;
-  /** The state in which `#contents` was made: its value, and the time in its date. */
-  #snapshot: Snapshot;
   readonly #atMs: number;
-  #isAssigned = false;
-  #isLent = false;
+  /** Absent for a value that cannot be modified. */
+  readonly #snapshot: Snapshot | undefined;
 
-  /**
-   * @param make returns a new copy of the saved item.
-   * @param onLend is called at the first read, and at the first read after each `takeBack`.
-   */
-  constructor(make: () => Item<unknown> | InvalidItem, onLend: (copy: ItemCopy) => void) {
-    this.#make = make;
-    this.#onLend = onLend;
-    const first = make();
-    this.#contents = first;
-    this.#snapshot = new Snapshot(first.value);
-    this.#atMs = first.at.getTime();
-    this.id = first.id;
-    this.by = first.by;
-    this.isValid = !("complaint" in first);
-    const item: Record<string, unknown> = { id: first.id };
-    Object.defineProperty(item, "value", ACCESSORS.value).by = first.by;
-    Object.defineProperty(item, "at", ACCESSORS.at);
-    if (!this.isValid) Object.defineProperty(item, "complaint", ACCESSORS.complaint);
-    Object.defineProperties(item, {
-      [LEND]: { value: (toAssign: boolean) => this.#lend(toAssign) },
-      [INSPECT]: { value: withoutGetters },
-    });
-    this.item = item as unknown as Item<unknown>;
+  constructor(item: Item<unknown> | InvalidItem) {
+    this.item = item;
+    this.id = item.id;
+    this.by = item.by;
+    this.value = item.value;
+    this.isValid = !("complaint" in item);
+    this.#atMs = item.at.getTime();
+    this.#snapshot = typeof item.value === "object" ? new Snapshot(item.value) : undefined;
   }
 
-  /** True if the application has added a property to the item itself, deleted a property, or replaced `id` or `by`. */
-  get isMarked(): boolean {
-    const { item } = this;
-    return Object.keys(item).length !== (this.isValid ? 4 : 5) || item.id !== this.id || item.by !== this.by;
+  get isValueChanged(): boolean {
+    return this.#snapshot?.isIntact === false;
   }
 
-  /** True if the application has read the copy and modified it. The modified copy must no longer be listed. */
+  /** True if the application has modified the value, or has added, deleted or changed a field of the item itself. */
   get isChanged(): boolean {
-    return this.#isLent && !this.#isIntact();
+    const { id, by, value, at } = this.item;
+    const hasFields = id === this.id && by === this.by && Object.is(value, this.value) && Object.is(+at, this.#atMs);
+    return !hasFields || Object.keys(this.item).length !== (this.isValid ? 4 : 5) || this.isValueChanged;
   }
-
-  /** Notes that the copy was found unchanged. It needs no further check until it is read again. */
-  takeBack(): void {
-    this.#isLent = false;
-  }
-
-  #isIntact(): boolean {
-    return !this.#isAssigned && Object.is(this.#contents.at.getTime(), this.#atMs) && this.#snapshot.isIntact;
-  }
-
-  #lend(toAssign: boolean): Item<unknown> {
-    if (!this.#isLent) {
-      // An earlier reader may have kept the value and modified it since, so check it before lending it again.
-      if (!this.#isIntact()) {
-        this.#contents = this.#make();
-        this.#snapshot = new Snapshot(this.#contents.value);
-      }
-      this.#isLent = true;
-      this.#onLend(this);
-    }
-    this.#isAssigned ||= toAssign;
-    return this.#contents;
-  }
-}
-
-function withoutGetters(this: Item<unknown>): Item<unknown> {
-  return { ...this };
 }

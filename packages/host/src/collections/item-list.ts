@@ -1,25 +1,26 @@
 import { compareTexts, SortedView } from "../base/sorted-view.ts";
 import type { Item, ItemCopy } from "./item-copy.ts";
 
-/** Looking for marks takes time, so the items of a longer list keep their marks. */
+/** Looking for modifications takes time, so the items of a longer list keep them. */
 const MOST_CHECKED = 1_000;
 
 /**
- * The application's copy of a list of items. The application may sort the array or mark its items. The next `list`
+ * The application's copy of a list of items. The application may sort the array or modify its items. The next `list`
  * notices that, and returns a new array.
  */
 export class ItemList {
-  readonly #view: SortedView<ItemCopy>;
-  readonly #onMarked: (copy: ItemCopy) => void;
-  #copies: readonly ItemCopy[] = [];
-  /** The items of `#copies`: in a private array, and in the application's array. */
-  #items: readonly Item<unknown>[] = [];
+  readonly #view: SortedView<ItemCopy, Item<unknown>>;
+  readonly #onChanged: (copy: ItemCopy) => void;
   #given: readonly Item<unknown>[] = [];
 
-  /** @param onMarked must replace the copy, and invalidate its key */
-  constructor(read: (key: string) => ItemCopy | undefined, onMarked: (copy: ItemCopy) => void) {
-    this.#view = new SortedView(read, (a, b) => compareTexts(a.id, b.id) || compareTexts(a.by, b.by));
-    this.#onMarked = onMarked;
+  /** @param onChanged must replace the copy, and invalidate its key */
+  constructor(read: (key: string) => ItemCopy | undefined, onChanged: (copy: ItemCopy) => void) {
+    this.#view = new SortedView(
+      read,
+      (a, b) => compareTexts(a.id, b.id) || compareTexts(a.by, b.by),
+      ({ item }) => item,
+    );
+    this.#onChanged = onChanged;
   }
 
   invalidate(key: string, isGone: boolean): void {
@@ -27,12 +28,9 @@ export class ItemList {
   }
 
   list(): readonly Item<unknown>[] {
-    if (this.#copies.length <= MOST_CHECKED) for (const copy of this.#copies) if (copy.isMarked) this.#onMarked(copy);
-    const copies = this.#view.list();
-    if (copies !== this.#copies) this.#items = copies.map(({ item }) => item);
-    else if (isSameList(this.#given, this.#items)) return this.#given;
-    this.#copies = copies;
-    this.#given = this.#items.slice();
+    const view = this.#view;
+    if (view.sorted.length <= MOST_CHECKED) for (const copy of view.sorted) if (copy.isChanged) this.#onChanged(copy);
+    if (view.update() || !isSameList(this.#given, view.shown)) this.#given = view.shown.slice();
     return this.#given;
   }
 }

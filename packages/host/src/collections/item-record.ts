@@ -59,7 +59,7 @@ export function bodyOf({ count, at, era }: Stamp, over: number, value?: JsonValu
 }
 
 /** Reads a record's stamp. If the body has no time, the count also serves as the time. */
-export function stampOf({ body }: LiveRecord): Stamp {
+export function stampOf({ body }: Pick<LiveRecord, "body">): Stamp {
   const count = numberOr(0, body.count);
   const at = Math.min(numberOr(count, body.at), count);
   return { count, at, era: Math.min(Math.max(at, numberOr(0, body.after) + 1), count) };

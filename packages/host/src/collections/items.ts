@@ -1,7 +1,8 @@
 import { canonicalJson, type LiveRecord, type PeerId } from "@arctic/core";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { validate } from "../base/schema.ts";
-import { type ItemChange, winnerOf } from "./change.ts";
+import { validateStored } from "../base/schema.ts";
+import { type ItemChange, ranked, winnerOf } from "./change.ts";
+import { isEdit, mergedValue } from "./fields.ts";
 import { type InvalidItem, type Item, ItemCopy } from "./item-copy.ts";
 import { itemIdOf } from "./item-id.ts";
 import { ItemList } from "./item-list.ts";
@@ -13,7 +14,9 @@ export interface Entry extends ItemChange {
   readonly by: string;
   readonly record: LiveRecord;
   /** The copy of this change that the application was given. A renewed record inherits it. */
-  readonly given: { copy?: ItemCopy };
+  readonly given: { copy?: ItemCopy | undefined };
+  /** In a winner: its value as JSON, if other devices' records have newer fields. */
+  readonly merged?: string;
 }
 
 export interface ItemsOptions {
@@ -26,20 +29,22 @@ export interface ItemsOptions {
   readonly isHeld: (record: LiveRecord) => boolean;
   /** Called when an item's value changes. An absent entry means that the item has no value. */
   readonly onElect?: ((before: Entry | undefined, after: Entry | undefined) => void) | undefined;
+  /** Called when a record takes the place of an earlier record of its writer. */
+  readonly onReplace?: ((before: LiveRecord, after: LiveRecord) => void) | undefined;
 }
 
 /**
  * Derives a collection's items from its records. Each record is written by one device. An item is the winner among the
- * records with its id, whether or not the schema accepts it, so all devices with the same records agree on the item.
+ * records with its id, with the newer fields of the others, whether or not the schema accepts it, so all devices with the same records agree on the item.
  */
 export class Items {
   readonly #options: ItemsOptions;
   #entriesByItem = new Map<string, Entry[]>();
   /** The winning entries that are not deletions. */
   readonly #winnerByItem = new Map<string, Entry>();
-  /** The copies that the application has read since the last `list`. */
+  readonly #countByDevice = new Map<string, number>();
+  /** The copies whose values `get` has returned since the last `list`. */
   readonly #lent = new Set<ItemCopy>();
-  readonly #onLend = (copy: ItemCopy) => this.#lent.add(copy);
   /** The member and the right of each device with entries, when its first entry was added. */
   readonly #writerByDevice = new Map<PeerId, string>();
   readonly #valid = this.#listOf(true);
@@ -59,6 +64,11 @@ export class Items {
     return this.#winnerByItem.size;
   }
 
+  /** The number of items that have a value, and whose latest change this device has made. */
+  countBy(device: string): number {
+    return this.#countByDevice.get(device) ?? 0;
+  }
+
   /** Applies a record that became current. True if the items have changed. */
   apply(record: LiveRecord): boolean {
     const entry = this.#entryOf(record);
@@ -67,6 +77,7 @@ export class Items {
     // A record's notice may arrive after its successor's.
     const isOutdated = before && (compareRanks(before.record, record) || before.version - entry.version) > 0;
     if (before?.record === record || (isOutdated && !this.#options.isHeld(record))) return false;
+    if (before !== undefined) this.#options.onReplace?.(before.record, record);
     this.#add(before !== undefined && isSameChange(before, entry) ? { ...entry, given: before.given } : entry);
     return this.#elect(this.#keyOf(entry.id, entry.by));
   }
@@ -98,13 +109,22 @@ export class Items {
     return this.#counted(this.#entriesByItem.get(this.#keyOf(id, member)) ?? []);
   }
 
+  /** Returns the entries of each item, as `entriesOf` does. */
+  *entriesByItem(): Generator<readonly Entry[]> {
+    for (const entries of this.#entriesByItem.values()) yield this.#counted(entries);
+  }
+
   /** An item's value, if it fits the schema. */
   get(id: string, member: string): unknown {
     const key = this.#keyOf(id, member);
-    const lent = this.#winnerByItem.get(key)?.given.copy;
-    if (lent?.isChanged) this.#dropCopy(lent);
-    const copy = this.#copyOf(key);
-    return copy?.isValid ? copy.item.value : undefined;
+    let copy = this.#copyOf(key);
+    if (copy?.isValueChanged) {
+      this.#dropCopy(copy);
+      copy = this.#copyOf(key);
+    }
+    if (!copy?.isValid) return undefined;
+    if (typeof copy.value === "object") this.#lent.add(copy);
+    return copy.value;
   }
 
   /** The items that fit the schema, in the order of their ids. Returns the same array until something changes. */
@@ -135,9 +155,8 @@ export class Items {
   }
 
   #checkLentCopies(): void {
-    for (const copy of this.#lent)
-      if (copy.isChanged) this.#dropCopy(copy);
-      else copy.takeBack();
+    if (this.#lent.size === 0) return;
+    for (const copy of this.#lent) if (copy.isValueChanged) this.#dropCopy(copy);
     this.#lent.clear();
   }
 
@@ -147,7 +166,7 @@ export class Items {
     const given = this.#winnerByItem.get(key)?.given;
     this.#lent.delete(copy);
     if (given?.copy !== copy) return;
-    delete given.copy;
+    given.copy = undefined;
     this.#invalidate(key);
   }
 
@@ -159,14 +178,17 @@ export class Items {
   /** Finds the winner of an item. True if the item has changed. */
   #elect(key: string): boolean {
     const before = this.#winnerByItem.get(key);
-    const winner = winnerOf(this.#counted(this.#entriesByItem.get(key) ?? []));
-    const after = winner === undefined || isDeletion(winner.record) ? undefined : winner;
-    if (after?.given === before?.given) return false;
+    const after = shownOf(this.#counted(this.#entriesByItem.get(key) ?? []));
+    if (after?.given === before?.given && after?.merged === before?.merged) return false;
     if (after === undefined) this.#winnerByItem.delete(key);
     else this.#winnerByItem.set(key, after);
+    if (before) this.#countByDevice.set(before.device, this.countBy(before.device) - 1);
+    if (after) this.#countByDevice.set(after.device, this.countBy(after.device) + 1);
     // Drop the old winner's copy. That entry may win again, and its copy may be modified in the meantime.
-    if (before?.given.copy) this.#lent.delete(before.given.copy);
-    delete before?.given.copy;
+    if (before?.given.copy) {
+      this.#lent.delete(before.given.copy);
+      before.given.copy = undefined;
+    }
     this.#invalidate(key, after === undefined);
     this.#options.onElect?.(before, after);
     return true;
@@ -175,12 +197,15 @@ export class Items {
   #copyOf(key: string): ItemCopy | undefined {
     const winner = this.#winnerByItem.get(key);
     if (winner === undefined) return undefined;
-    winner.given.copy ??= new ItemCopy(() => this.#itemOf(winner), this.#onLend);
+    winner.given.copy ??= new ItemCopy(this.#itemOf(winner));
     return winner.given.copy;
   }
 
-  #itemOf({ id, by, record }: Entry): Item<unknown> | InvalidItem {
-    const result = validate(this.#options.schema, valueIn(record));
+  #itemOf({ id, by, record, merged }: Entry): Item<unknown> | InvalidItem {
+    const { schema } = this.#options;
+    const ofMerge = merged === undefined ? undefined : validateStored(schema, JSON.parse(merged));
+    // Two valid edits may together break a rule that spans fields. The later edit then shows as a whole.
+    const result = ofMerge && "value" in ofMerge ? ofMerge : validateStored(schema, valueIn(record));
     const at = timeOf(record);
     return "value" in result ? { id, value: result.value, by, at } : { id, value: valueIn(record), by, at, ...result };
   }
@@ -212,6 +237,16 @@ export class Items {
   #keyOf(id: string, member: string): string {
     return this.#options.isPerMember ? `${member} ${id}` : id;
   }
+}
+
+/** Returns the winner among an item's entries, unless it is a deletion. */
+function shownOf(entries: readonly Entry[]): Entry | undefined {
+  const order = ranked(entries);
+  const [winner] = order;
+  if (winner === undefined || isDeletion(winner.record)) return undefined;
+  if (order.length === 1 || !isEdit(winner.record)) return winner;
+  const merged = JSON.stringify(mergedValue(order.map(({ record }) => record)));
+  return merged === JSON.stringify(valueIn(winner.record)) ? winner : { ...winner, merged };
 }
 
 function isSameKey(a: Entry, b: Entry): boolean {

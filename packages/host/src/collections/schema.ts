@@ -7,7 +7,7 @@ export interface CollectionOptions<Schema extends StandardSchemaV1 = StandardSch
   /** Validates the values: a schema of zod, valibot, arktype or another library that follows standardschema.dev. */
   readonly schema: Schema;
   /**
-   * Who may change an item. `everyone` (default): all members share the items, and the latest change wins. `author`:
+   * Who may change an item. `everyone` (default): all members share the items, and the latest change of a field wins. `author`:
    * each member has its own items, which only its devices can change. `admins`: only the members who may invite and
    * remove others.
    */
@@ -19,7 +19,7 @@ export interface CollectionOptions<Schema extends StandardSchemaV1 = StandardSch
   readonly expires?: boolean | undefined;
   /** The largest value that this device writes, in bytes of JSON: at most 500,000. Default: 7,000. */
   readonly maxBytes?: number | undefined;
-  /** How many items this device may write, deleted ones included: at most 1,000,000. Default: 10,000. */
+  /** How many of the collection's items this device may have written. Deleted items do not count. At most 1,000,000. Default: 10,000. */
   readonly maxItems?: number | undefined;
 }
 

@@ -1,7 +1,7 @@
 /** Preserves the fields that another version of the application has written when this version replaces a value. */
 import { isJsonObject, type JsonValue } from "@arctic/core";
 import type { StandardSchemaV1 } from "@standard-schema/spec";
-import { validate } from "../base/schema.ts";
+import { validateStored } from "../base/schema.ts";
 
 /** A stored field that the new value lacks, and the object of the new value in which it belongs. */
 interface Missing {
@@ -85,9 +85,9 @@ function pairsOf(before: readonly unknown[], after: readonly unknown[]): (readon
 }
 
 /** What the application sees of a value, as JSON. `undefined` if the schema refuses it. */
-function viewOf(schema: StandardSchemaV1, value: JsonValue): string | undefined {
+export function viewOf(schema: StandardSchemaV1, value: JsonValue): string | undefined {
   try {
-    const result = validate(schema, copyOf(value));
+    const result = validateStored(schema, copyOf(value));
     return "value" in result ? JSON.stringify(result.value, asJson) : undefined;
   } catch {
     return undefined;

@@ -1,16 +1,17 @@
 import type { JsonObject, JsonValue, LiveRecord } from "@arctic/core";
 import { HostError } from "../base/host-error.ts";
-import { compareStamps, type Stamp, stampAfter, winnerOf } from "./change.ts";
+import { compareStamps, ranked, type Stamp, stampAfter, winnerOf } from "./change.ts";
+import { editOf, mergedValue } from "./fields.ts";
 import { itemIdOf, recordIdOf } from "./item-id.ts";
-import { bodyOf, isDeletion, kindNameOf, rankOf, valueIn } from "./item-record.ts";
+import { bodyOf, isDeletion, kindNameOf, rankOf, stampOf, valueIn } from "./item-record.ts";
 import type { Entry } from "./items.ts";
-import { type CollectionOptions, DEFAULT_MAX_ITEMS, DEFAULT_VALUE_BYTES } from "./schema.ts";
-import { withUnknownFields } from "./unknown-fields.ts";
+import { type CollectionOptions, DEFAULT_VALUE_BYTES } from "./schema.ts";
+import { viewOf, withUnknownFields } from "./unknown-fields.ts";
 
 /** A writer's dependencies on its device. */
 export interface WriterHost {
   readonly device: string;
-  /** True for shared values. Their deletions expire and their limits are fixed, so the writer keeps nothing about an id. */
+  /** True for shared values. Their writers replace one record, so no fields are merged, and the writer keeps nothing about an id. */
   readonly isShared?: boolean;
   now(): number;
   /**
@@ -82,24 +83,36 @@ export class Writer {
    * @param entries the item's records so far
    */
   write(id: string, entries: readonly Entry[], value: JsonValue | undefined): readonly LiveRecord[] {
-    if (value !== undefined) this.#checkLimits(id, this.#bodyOf(id, entries, value));
-    const winner = winnerOf(entries);
-    const whole =
-      value && winner ? withUnknownFields(this.#options.schema, valueIn(winner.record) ?? null, value) : value;
-    const records = this.#signChange(id, entries, whole);
+    if (value !== undefined) this.#checkSize(id, this.#bodyOf(id, entries, value));
+    const { schema } = this.#options;
+    const before = ranked(entries).map(({ record }) => record);
+    const stored = typeof value === "object" ? mergedValue(before) : undefined;
+    const whole = value && stored ? withUnknownFields(schema, stored, value) : value;
+    const fieldsAt = (stamp: Stamp): JsonObject =>
+      whole && stored && !this.#host.isShared
+        ? editOf(before, whole, stamp, JSON.parse(viewOf(schema, stored) ?? "null"))
+        : {};
+    const records = this.#signChange(id, entries, whole, fieldsAt);
     if (this.#host.catchingUpSince() !== undefined) for (const record of records) this.#early.add(record);
     return records;
   }
 
-  #signChange(id: string, entries: readonly Entry[], value: JsonValue | undefined): readonly LiveRecord[] {
+  /** @param fieldsAt returns further fields for the value's body */
+  #signChange(
+    id: string,
+    entries: readonly Entry[],
+    value: JsonValue | undefined,
+    fieldsAt = (_: Stamp): JsonObject => ({}),
+  ): readonly LiveRecord[] {
     const others = entries.filter(({ device, record }) => device !== this.#host.device || record.kind !== this.#kind);
     const body = this.#bodyOf(id, entries, value);
+    const fields = fieldsAt(stampOf({ body }));
     if (this.#kind === this.#durableKind || (value !== undefined && others.every(isEndedAmong(entries))))
-      return [this.#sign(this.#kind, id, body)];
+      return [this.#sign(this.#kind, id, { ...body, ...fields })];
     // This device's record will expire. Add a durable deletion ranked just below it, so that older values do not
     // reappear afterwards.
     const { value: _value, text: _text, ...deletion } = body;
-    const above = { ...body, count: Math.min(Number(body.count) + 1, Number.MAX_SAFE_INTEGER) };
+    const above = { ...body, ...fields, count: Math.min(Number(body.count) + 1, Number.MAX_SAFE_INTEGER) };
     return [this.#sign(this.#kind, id, above), this.#sign(this.#durableKind, id, deletion)];
   }
 
@@ -115,17 +128,12 @@ export class Writer {
     return record;
   }
 
-  #checkLimits(id: string, body: JsonObject): void {
-    const { maxBytes = DEFAULT_VALUE_BYTES, maxItems = DEFAULT_MAX_ITEMS } = this.#options;
+  #checkSize(id: string, body: JsonObject): void {
+    const { maxBytes = DEFAULT_VALUE_BYTES } = this.#options;
     const bytes = HEAD_BYTES + new TextEncoder().encode(this.#kind + recordIdOf(id) + JSON.stringify(body)).length;
     const advice = this.#host.isShared ? "Split the value" : "Raise the collection's maxBytes, or split the value";
     if (bytes > maxBytes + ENVELOPE_BYTES)
       throw new HostError("record_too_large", `the value is longer than ${maxBytes} bytes of JSON. ${advice}`);
-    if (!this.#stampById.has(id) && this.#stampById.size >= maxItems)
-      throw new HostError(
-        "record_quota",
-        `this device has written ${maxItems} different ids, deleted ones included. Raise the collection's maxItems`,
-      );
   }
 }
 

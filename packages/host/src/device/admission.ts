@@ -3,6 +3,7 @@ import { type Crypto, operatorKeyFrom } from "@arctic/core";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
 import { endOfInvite } from "../membership/invite.ts";
+import { expiryOf } from "../membership/open-invites.ts";
 import type { Device } from "./device.ts";
 import { isGreeted } from "./engine.ts";
 
@@ -23,6 +24,8 @@ export async function awaitAdmission(device: Device, crypto: Crypto): Promise<Jo
   const { member, invite = "" } = device.profile;
   const inviteKey = operatorKeyFrom(crypto, invite, { clientId: member.clientId });
   const ownKey = operatorKeyFrom(crypto, member.secret, { clientId: member.clientId });
+  // A member gives no reason for this refusal, and this device's clock may be wrong, so the device tries anyway.
+  const hasExpired = () => (expiryOf(device.node, inviteKey.keyId) ?? Infinity) <= clock.now();
   for (let polls = 1, waitedMs = 0; waitedMs <= ADMISSION_MS; polls += 1) {
     const polledAt = clock.elapsedMs();
     if (device.node.cluster.standing === "revoked") return "withdrawn";
@@ -33,6 +36,7 @@ export async function awaitAdmission(device: Device, crypto: Crypto): Promise<Jo
     }
     const end = endOfInvite(device.node, inviteKey, ownKey.keyId);
     if (end !== undefined) return end;
+    if (hasExpired() && clock.elapsedMs() > (device.firstLinkedAt ?? Infinity) + SILENT_MS) return "expired";
     // The members have forgotten the invite.
     if (device.node.cluster.standing === "unknown") return "refused";
     if (polls % (PING_EVERY_MS / POLL_MS) === 0) device.engine.tryFeed({ type: "sync" });

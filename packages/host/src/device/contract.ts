@@ -1,5 +1,6 @@
 /** The options and methods that `openNode` and @arctic/team's `openTeam` have in common. */
 import type { ClusterNode, Input, SignedRecord } from "@arctic/core";
+import type { OpenInvite } from "../membership/invite.ts";
 import type { Backend } from "../store/backend.ts";
 import type { Connection } from "../transport/pipe.ts";
 
@@ -30,8 +31,8 @@ export interface HostWarning {
    * also running. `not_admitted`: the cluster has forgotten this ephemeral node, and does not let it join again.
    * `other_cluster`: this node has founded a cluster, but a member of another cluster looks for its peer at
    * this address. `option_unknown`: an option has no effect. `secret_differs`: the seeds belong to another fleet.
-   * `secret_missing`: the node has seeds, but no secret. `port_shared`: other workers listen on the same port.
-   * `not_delivered`: no member has confirmed the last writes before `close`, or a removal. `seed_silent`: a seed keeps
+   * `port_shared`: other workers listen on the same port.
+   * `not_delivered`: no member has confirmed a removal, or the last writes in a store that closes. `seed_silent`: a seed keeps
    * `synced` from being true.
    * `removal_not_stored`: only memory holds a removal. `invite_too_long`: invites approach the size limit of a variable.
    */
@@ -42,7 +43,6 @@ export interface HostWarning {
     | "other_cluster"
     | "option_unknown"
     | "secret_differs"
-    | "secret_missing"
     | "port_shared"
     | "removal_not_stored"
     | "invite_too_long"
@@ -65,15 +65,17 @@ export interface InviteOptions {
 /** Membership, connections and the store. */
 export interface HostMethods {
   /**
-   * Returns an invite, with which one node can join once. Send it over a channel that you trust.
+   * Returns an invite, with which one node can join within seven days. Send it over a channel that you trust.
    * @example
    * ```ts
    * console.log(node.invite({ as: "admin" }));
    * ```
    */
   invite(options?: InviteOptions): string;
+  /** The open single-use invites of all members, the oldest first. */
+  invites(): OpenInvite[];
   /**
-   * Removes a node or a member by its id, or an unused invite by its text. Removing a member also removes its devices
+   * Removes a node or a member by its id, or an unused invite by its id or text. Removing a member also removes its devices
    * and unused invites. Resolves once the removal is saved and the connected nodes hold it. It waits two seconds at most
    * for their answer.
    */
@@ -106,8 +108,8 @@ export interface HostMethods {
   backup(store: string | Backend): Promise<void>;
   /**
    * Saves everything and disconnects. It first waits until the connected nodes hold the earlier writes and removals:
-   * up to two minutes while they read a backlog, and otherwise up to two seconds. If no member confirms the
-   * writes of a node from `openNode`, it warns with `not_delivered`.
+   * up to two minutes while they read a backlog, and otherwise up to two seconds. Without a store, it
+   * rejects with `not_delivered` if no member confirms the last writes. The node is closed even then.
    */
   close(): Promise<void>;
   /** Direct access to core, for features that this API does not expose. See @arctic/core. */

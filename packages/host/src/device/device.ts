@@ -8,6 +8,7 @@ import { errorFrom, HostError, type JoinFailure, type Terms } from "../base/host
 import { type Invitation, invitationBy, removalBy } from "../membership/decisions.ts";
 import { type Invite, textOfInvite } from "../membership/invite.ts";
 import type { Signer } from "../membership/keys.ts";
+import { openInvitesIn } from "../membership/open-invites.ts";
 import { identityOf, type NewProfile, type Profile } from "../membership/profile.ts";
 import type { Backend, Entries } from "../store/backend.ts";
 import { writeBackup } from "../store/backup.ts";
@@ -81,8 +82,12 @@ export class Device {
   onDialled: ((address: string, outcome: DialOutcome) => void) | undefined;
   /** Begins the check behind `synced`, and returns whether it has passed. A library may demand more. */
   beginSync = (): (() => boolean) => beginSyncCheck(this.node).hasPassed;
-  /** Hands over the last writes of a device that stops. A library may do more. */
-  deliver = (): Promise<void> => this.engine.handOver();
+  /** Hands over the last writes of a device that stops. Resolves to false if they may have reached no member. A library may do more. */
+  deliver = async (): Promise<boolean> => {
+    await (this.hasStore ? this.engine.handOver() : this.engine.confirm());
+    return !this.engine.hasUnconfirmedWrites || !this.hasOtherMembers;
+  };
+  #hasLostWrites = false;
   readonly #parts: DeviceParts;
   #observer: Observer | undefined;
   #firstLinkedAt: number | undefined;
@@ -132,6 +137,7 @@ export class Device {
     this.writes = new Writes(engine);
     this.methods = {
       invite: (invited) => textOfInvite(this.issue(invitationBy(this.signer(), invited?.as ?? "member"))),
+      invites: () => openInvitesIn(this.node, clock.now()),
       remove: async (id, reason = "") => this.decideRemoval(removalBy(this.signer(), id, reason)),
       connect: (connection) => this.#connect(connection),
       accept: (connection) => {
@@ -144,7 +150,7 @@ export class Device {
         this.#setOnline(isOnline);
       },
       backup: (target) => this.#backup(target),
-      close: parts.close,
+      close: () => this.#close(),
       core: {
         get node() {
           return engine.node;
@@ -160,6 +166,10 @@ export class Device {
 
   get hasStore(): boolean {
     return this.#parts.options.store !== undefined;
+  }
+
+  get hasOtherMembers(): boolean {
+    return this.node.peers.list().some(({ standing }) => standing === "member");
   }
 
   /** When this run got its first link, by the monotonic clock. */
@@ -236,8 +246,22 @@ export class Device {
     for (const stop of this.#stops) stop();
     this.#observer?.onStop();
     this.writes.send();
-    await this.engine.stop(this.deliver);
+    await this.engine.stop(async () => {
+      const isDelivered = await this.deliver();
+      // A removed device has learned from its rejected calls that its writes no longer count.
+      this.#hasLostWrites = !isDelivered && !this.hasStore && this.node.cluster.standing === "member";
+    });
     this.warnings.stop();
+  }
+
+  async #close(): Promise<void> {
+    await this.#parts.close();
+    if (!this.#hasLostWrites) return;
+    const { device } = this.#parts.terms;
+    throw new HostError(
+      "not_delivered",
+      `this ${device} has closed without a store, and no other member has confirmed its last writes: repeat them while a member is connected, or give the ${device} a store`,
+    );
   }
 
   #onNotice(notice: Notice): void {

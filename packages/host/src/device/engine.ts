@@ -58,6 +58,7 @@ export const REMOVAL_DELIVERY_MS = 2_000;
 const SPREADS_WITHIN_MS = 5_000;
 const LONGEST_HAND_OVER_MS = 120_000;
 const DIALLED_HEIRS = 4;
+const DIALLED_READERS = 16;
 
 /** Runs a core node on a store and a transport. */
 export class Engine {
@@ -69,6 +70,8 @@ export class Engine {
   #isClosed = false;
   /** Until then, the connected members may lack the latest removal or write. Monotonic. */
   #spreadsUntil = 0;
+  /** The same for this node's own records, which end with the node. */
+  #ownSpreadUntil = 0;
   /** Began with the application's latest write or decision. */
   #sinceWrite: SyncCheck | undefined;
   #cancelRetry: (() => void) | undefined;
@@ -159,6 +162,8 @@ export class Engine {
       if (rejection?.code === "peer_revoked") throw removedError(this.#options.terms, this.node.cluster.ending?.reason);
       if (rejection !== undefined) throw errorFrom(rejection);
       if (isApplicationsWrite(input)) this.#sinceWrite = beginSyncCheck(this.node);
+      if (isApplicationsWrite(input) && record !== undefined)
+        this.#ownSpreadUntil = clock.elapsedMs() + SPREADS_WITHIN_MS;
       return record;
     } catch (error) {
       throw error instanceof StoreError ? unsavedError(this.#options.store.name, error) : error;
@@ -220,6 +225,28 @@ export class Engine {
     if (clock.elapsedMs() < this.#spreadsUntil || hasBacklog(this.node)) await this.confirm();
   }
 
+  /**
+   * Waits until every running member holds this node's latest records, or has had time to get them from other members. A
+   * member drops the records of a node that has left, so it would neither show nor relay a record that is still on its way.
+   */
+  async spreadOwnRecords(): Promise<void> {
+    const check = beginSyncCheck(this.node);
+    const dialled = new Set<PeerId>();
+    while (clock.elapsedMs() < this.#ownSpreadUntil && isGreeted(this)) {
+      const unmet = this.node.peers.list().filter(({ standing, hashes, reachedBy, reachability, peerId }) => {
+        const mayRun = reachedBy > 0 || (reachability !== "unreachable" && this.#addressOf(peerId) !== undefined);
+        return standing === "member" && hashes === undefined && mayRun;
+      });
+      if (check.hasPassed() && unmet.length === 0) return;
+      for (const { peerId } of unmet.filter((one) => one.link === undefined && !dialled.has(one.peerId))) {
+        if (dialled.size < DIALLED_READERS) this.#dialNow(peerId);
+        dialled.add(peerId);
+      }
+      this.tryFeed({ type: "wake" });
+      await sleep(POLL_MS);
+    }
+  }
+
   /** Waits as `handOver` does, but always. Resolves to the statuses of the members that hold all writes so far. */
   async confirm(): Promise<readonly SyncStatus[]> {
     const startedAt = clock.elapsedMs();
@@ -253,6 +280,8 @@ export class Engine {
     this.#isClosed = true;
     this.#cancelRetry?.();
     await deliver();
+    // The last heartbeat tells the members that their own writes have arrived here.
+    if (isGreeted(this) && !this.isStoreFailing) this.#driver.feed({ type: "sync" });
     const { store } = this.#options;
     // Try once more to save the removals that could not be saved.
     if (this.#driver.storageError !== undefined)
@@ -273,9 +302,13 @@ export class Engine {
     });
   }
 
-  #dialNow(peer: PeerId): void {
+  #addressOf(peer: PeerId): string | undefined {
     const record = this.node.registry.get("peer", peer, peer);
-    const [address] = record !== undefined && "body" in record ? (record.body as PeerBody).addresses : [];
+    return record !== undefined && "body" in record ? (record.body as PeerBody).addresses[0] : undefined;
+  }
+
+  #dialNow(peer: PeerId): void {
+    const address = this.#addressOf(peer);
     if (address !== undefined && !this.isStoreFailing) this.#driver.feed({ type: "join", address });
   }
 

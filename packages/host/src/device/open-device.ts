@@ -37,7 +37,7 @@ export interface Library {
   readonly sealedInvites?: readonly string[];
   onSealedInvites?(sealed: readonly string[]): void;
   /** Called for each device that starts, before it is admitted. */
-  onStart?(device: Device): void;
+  onStart?(device: Device, store: EntryStore, isNew: boolean): void;
 }
 
 /** How a device joins with an invite that admits many nodes. */
@@ -238,7 +238,7 @@ class Opening<Listen> {
     this.#device = device;
     await this.#platform.pause?.();
     device.start(this.#listener?.addresses ?? []);
-    this.#library.onStart?.(device);
+    this.#library.onStart?.(device, this.#store, isNew);
     return device;
   }
 

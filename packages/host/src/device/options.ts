@@ -40,24 +40,25 @@ const LISTEN_TEXT = /^(?:(?:\[(.+)\]|([^:/]*)):)?(\d+)$/;
 /**
  * Returns the options without the absent values, and with a text in `listen` parsed. Throws HostError for a wrong value.
  * Unknown names only cause a warning, because a program may pass its whole configuration.
- * @param required the library's option that holds its schemas
+ * @param schemas the library's option that holds its schemas. It is empty by default
  * @param others the further options that the library checks itself
  */
 export function checkedOptions<Options extends HostOptions<unknown>>(
   given: Options,
   terms: Terms,
-  required: keyof Options & string,
+  schemas: keyof Options & string,
   others: readonly string[] = [],
 ): Options {
-  if (!isObject(given?.[required]))
-    throw new HostError("option_invalid", `${required}: pass an object, even if it is empty`);
+  if (!isObject(given)) throw new HostError("option_invalid", "pass an object of options");
+  if (!isObject(given[schemas] ?? {})) throw new HostError("option_invalid", `${schemas}: pass an object`);
   const unknown: string[] = [];
   // The options may also be inherited, or be getters of a class.
   const inherited = Object.fromEntries(
-    [...Object.keys(HOST_RULES), required, ...others].map((name) => [name, (given as Given)[name]]),
+    [...Object.keys(HOST_RULES), schemas, ...others].map((name) => [name, (given as Given)[name]]),
   );
   const parsed: Given = { ...(given as object), ...inherited, listen: parsedListen(given.listen) };
-  const options = checked(parsed, HOST_RULES, [required, ...others], "", unknown);
+  const options = checked(parsed, HOST_RULES, [schemas, ...others], "", unknown);
+  options[schemas] ??= {};
   if (isObject(options.listen)) {
     const listen = checked(options.listen, LISTEN_RULES, [], "listen.", unknown);
     if (isText(listen.address)) checkAddress(listen.address, "listen.address");

@@ -1,13 +1,15 @@
 /**
  * Decides when a node that has started holds its fleet's records. Agreeing with other newcomers proves nothing. So a node
  * has caught up once it has compared its records with a member that has caught up, or once neither its own seeds nor
- * those of its linked members can still answer.
+ * those of its linked members can still answer. A store that has caught up in an earlier run has the fleet's data, so its
+ * node waits for no seed that has timed out.
  */
 
 import { beginSyncCheck, type SyncStatus } from "@arctic/core/internal/fleet";
 import { clock } from "../base/clock.ts";
 import type { Device } from "../device/device.ts";
 import { isGreeted } from "../device/engine.ts";
+import type { EntryStore } from "../store/entry-store.ts";
 import { holdsSecret } from "./secret.ts";
 import type { SeedSearch } from "./seeds.ts";
 
@@ -16,6 +18,9 @@ const RETRY_MS = 1_000;
 const POLL_MS = 100;
 const MANY_RECORDS = 100;
 const QUIET_MS = 2_500;
+
+/** The store has this entry until its node has caught up for the first time. */
+export const CATCHING_UP = "catching up";
 
 export class CatchUp {
   readonly #search: SeedSearch;
@@ -26,6 +31,8 @@ export class CatchUp {
   /** True once a comparison has shown this node's status to another node, which may be waiting for it. */
   #isAwaited = false;
   #device: Device | undefined;
+  #store: EntryStore | undefined;
+  #hasData = false;
   #cancelPoll: (() => void) | undefined;
 
   constructor(search: SeedSearch) {
@@ -43,8 +50,11 @@ export class CatchUp {
     return this.#stage === undefined && this.#device !== undefined && isGreeted(this.#device);
   }
 
-  start(device: Device): void {
+  /** @param isNew true if the store had no cluster before this start */
+  start(device: Device, store: EntryStore, isNew: boolean): void {
     this.#device = device;
+    this.#store = store;
+    if (isNew) store.set(CATCHING_UP, {});
     device.beginSync = () => {
       const hasPassed = this.#begin(device);
       return () => {
@@ -53,11 +63,12 @@ export class CatchUp {
       };
     };
     device.onStop(() => this.#cancelPoll?.());
-    this.reset();
+    this.reset(!isNew && store.get(CATCHING_UP) === undefined);
   }
 
   /** Catches up again. That runs in the background, because other nodes rely on it even if the application never waits. */
-  reset(): void {
+  reset(hasData = false): void {
+    this.#hasData = hasData;
     const device = this.#device as Device;
     let check: { readonly node: Device["node"]; readonly hasPassed: () => boolean } | undefined;
     let size = 0;
@@ -86,14 +97,14 @@ export class CatchUp {
   /** Returns a function that is true once this node has caught up, and agrees with its linked members. */
   #begin(device: Device): () => boolean {
     const startedAt = clock.elapsedMs();
-    const isSearchOver = this.#search.begin(device);
+    const isSearchOver = this.#search.begin(device, () => this.#hasData);
     let check = beginSyncCheck(device.node);
     let beganAt = startedAt;
     /** Whether the search was over when the present comparison began. */
     let wasSearchOver = false;
     const isCaughtUp = (): boolean => {
-      if (holdsSecret(device.profile) && !hasOtherMembers(device))
-        return isSearchOver() && device.linked().length === 0;
+      if (holdsSecret(device.profile) && !device.hasOtherMembers) return isSearchOver() && device.linked().length === 0;
+      if (this.#isRestartingAlone(device) && isSearchOver()) return true;
       if (!check.hasPassed()) return false;
       const stages = check.statuses().map(({ catching_up }) => catching_up);
       if (this.#stage === undefined || stages.includes(undefined)) return true;
@@ -109,12 +120,19 @@ export class CatchUp {
     };
     return () => {
       if (!isCaughtUp()) return false;
+      if (this.#stage !== undefined && !this.#hasData) {
+        this.#store?.set(CATCHING_UP, undefined);
+        // The engine reports a failed store.
+        device.engine.saved().catch(() => undefined);
+      }
       this.#stage = undefined;
       return true;
     };
   }
-}
 
-export function hasOtherMembers({ node }: Device): boolean {
-  return node.peers.list().some(({ standing }) => standing === "member");
+  /** Such a node has nothing to deliver, and all the data that it can get. */
+  #isRestartingAlone({ profile, firstLinkedAt, engine }: Device): boolean {
+    const isOfFleet = holdsSecret(profile) && this.#search.hasSeeds;
+    return this.#hasData && isOfFleet && firstLinkedAt === undefined && !engine.hasUnconfirmedWrites;
+  }
 }

@@ -26,7 +26,7 @@ export interface FleetOptions {
 export interface SharedInviteOptions extends InviteOptions {
   /** How many nodes may join, or `Infinity`. Default: 1. An ephemeral node frees its place once it is forgotten. */
   readonly uses?: number | undefined;
-  /** How long nodes may join. Default: no limit. Nodes that have joined stay. */
+  /** How long nodes may join. Default: seven days for one node, and otherwise no limit. Nodes that have joined stay. */
   readonly expiresInMs?: number | undefined;
 }
 

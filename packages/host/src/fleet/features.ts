@@ -2,9 +2,10 @@
 import type { ClusterNode, PeerId } from "@arctic/core";
 import { HostError } from "../base/host-error.ts";
 
-const NEWEST = "expiring-deletions";
+const SINCE_0_8 = "expiring-deletions";
+export const OBSOLETE_WRITES = "obsolete-writes";
 /** Every node announces these, because a node of the last release holds back whatever a member does not announce. */
-export const FEATURES: readonly string[] = ["fleets", "shared", NEWEST];
+export const FEATURES: readonly string[] = ["fleets", "shared", SINCE_0_8, OBSOLETE_WRITES];
 /** Only a node with a store announces this. */
 export const HAS_STORE = "store";
 
@@ -15,17 +16,20 @@ export function featuresOf(node: ClusterNode, peer: PeerId): readonly unknown[] 
   return Array.isArray(record.body.features) ? record.body.features : [];
 }
 
-/**
- * Throws HostError while a member runs that is too old to keep shared values, or the terms of an invite. The record of
- * a stopped member does not say with which version it will return.
- */
-export function refuseIfOutdated(node: ClusterNode): void {
-  for (const { peerId, standing, link, reachedBy } of node.peers.list()) {
+/** Returns a running member without a feature. The record of a stopped member does not say with which version it will return. */
+export function memberWithout(node: ClusterNode, feature: string): PeerId | undefined {
+  return node.peers.list().find(({ peerId, standing, link, reachedBy }) => {
     const isRunning = standing === "member" && (link !== undefined || reachedBy > 0);
-    if (isRunning && featuresOf(node, peerId)?.includes(NEWEST) === false)
-      throw new HostError(
-        "write_refused",
-        `the node ${peerId} is too old: upgrade @arctic/host there, or remove that node`,
-      );
-  }
+    return isRunning && featuresOf(node, peerId)?.includes(feature) === false;
+  })?.peerId;
+}
+
+/** Throws HostError while a member runs that is too old to keep shared values, or the terms of an invite. */
+export function refuseIfOutdated(node: ClusterNode): void {
+  const outdated = memberWithout(node, SINCE_0_8);
+  if (outdated !== undefined)
+    throw new HostError(
+      "write_refused",
+      `the node ${outdated} is too old: upgrade @arctic/host there, or remove that node`,
+    );
 }

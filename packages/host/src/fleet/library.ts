@@ -8,22 +8,21 @@ import type { Terms } from "../base/host-error.ts";
 import { HostError, type JoinFailure } from "../base/host-error.ts";
 import { inSlices } from "../base/slices.ts";
 import { awaitAdmission } from "../device/admission.ts";
-import type { HostOptions, HostWarning } from "../device/contract.ts";
+import type { HostOptions } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
 import type { RecordRules } from "../device/engine.ts";
 import { isGreeted } from "../device/engine.ts";
 import { changeKey, hasLeft, isJoinUnfinished, storedProfile } from "../device/first-start.ts";
 import type { Joining, Library } from "../device/open-device.ts";
 import type { Platform } from "../device/platform.ts";
-import { warnerOf } from "../device/warnings.ts";
 import type { Invite } from "../membership/invite.ts";
 import { identityOf, type Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
 import type { SeedAnswer } from "../transport/question.ts";
-import { CatchUp } from "./catch-up.ts";
+import { CATCHING_UP, CatchUp } from "./catch-up.ts";
 import type { FleetOptions } from "./contract.ts";
 import { FEATURES, HAS_STORE } from "./features.ts";
-import { movedProfile } from "./move.ts";
+import { hasInvited, movedProfile } from "./move.ts";
 import { betterInvites, invitesOf, isOfFirstSecret, openInvites, STORED_INVITES, sealInvite } from "./rotation.ts";
 import { holdsSecret, inviteOfSecret, isSecret, SECRET_RULE } from "./secret.ts";
 import { SeedSearch, seedsFrom } from "./seeds.ts";
@@ -43,21 +42,19 @@ export class FleetLibrary implements Library {
   readonly catchUp: CatchUp;
   /** The invites of this node's secrets, the newest first. */
   invites: readonly Invite[] = [];
-  sealedInvites: readonly string[] = [];
   /** Called when a move has replaced the invites. */
   onInvites: (() => void) | undefined;
   readonly #crypto: Platform["crypto"];
   readonly #ask: Platform["ask"];
   readonly #options: Options;
   readonly #afterMs: number | undefined;
-  readonly #warn: (warning: HostWarning) => void;
   #secrets: readonly string[] = [];
   #device: Device | undefined;
 
   /** Throws HostError if an option is wrong. */
   constructor(platform: FleetPlatform, { terms, rules }: Library, options: Options) {
     const { ephemeral, store, equalAdmins = true } = options;
-    const seeds = seedsFrom(options.seeds);
+    const seeds = seedsFrom(options.invite !== undefined, options.seeds);
     if (typeof equalAdmins !== "boolean") throw new HostError("option_invalid", "equalAdmins: pass true or false");
     const features = store === undefined ? FEATURES : [...FEATURES, HAS_STORE];
     this.terms = terms;
@@ -68,17 +65,21 @@ export class FleetLibrary implements Library {
     this.#ask = platform.ask;
     this.#options = options;
     this.#afterMs = forgottenAfterMs(ephemeral ?? store === undefined);
-    this.#warn = warnerOf(terms, options.onWarning);
   }
 
-  onStart(device: Device): void {
+  onStart(device: Device, store: EntryStore, isNew: boolean): void {
     const ask = this.#secrets.length > 0 ? this.#ask : undefined;
     this.#device = device;
     device.onStop(() => {
       this.#device = undefined;
     });
-    this.catchUp.start(device);
+    this.catchUp.start(device, store, isNew);
     this.search.start(device, ask && ((address) => this.#inquire(device, ask, address)));
+  }
+
+  get sealedInvites(): readonly string[] {
+    const has_invited = this.#device && hasInvited(this.#device.node);
+    return this.invites.map((invite) => sealInvite(this.#crypto, { ...invite, has_invited }));
   }
 
   /** Moves this node if the invites lead into a better cluster with its secret. */
@@ -86,11 +87,18 @@ export class FleetLibrary implements Library {
     const device = this.#device;
     const [own] = this.invites;
     if (device === undefined || own === undefined || !holdsSecret(device.profile)) return;
-    const invites = betterInvites(this.#crypto, this.#secrets, own, openInvites(this.#crypto, this.#secrets, sealed));
+    const has_invited = hasInvited(device.node);
+    const found = openInvites(this.#crypto, this.#secrets, sealed);
+    const invites = betterInvites(this.#crypto, this.#secrets, { ...own, has_invited }, found);
     if (invites === undefined || device.node.cluster.standing !== "member" || device.engine.isStoreFailing) return;
-    this.#use(invites);
+    if (has_invited)
+      device.warnings.warn(
+        "other_cluster",
+        "this node has moved into an older cluster with the same secret. Invite the nodes again that have joined the younger cluster by an invite",
+      );
+    this.invites = invites;
     this.catchUp.reset();
-    device.moveTo(movedProfile(device, invites[0] as Invite), { [STORED_INVITES]: invites });
+    device.moveTo(movedProfile(device, invites[0] as Invite), { [STORED_INVITES]: invites, [CATCHING_UP]: {} });
     this.search.dialAgain(device);
     this.onInvites?.();
   }
@@ -106,11 +114,6 @@ export class FleetLibrary implements Library {
         `the node at ${address} has another secret, so this node starts a separate fleet. To change a fleet's secret, first deploy secret: [new, old]`,
       );
     return isOfFleet;
-  }
-
-  #use(invites: readonly Invite[]): void {
-    this.invites = invites;
-    this.sealedInvites = invites.map((invite) => sealInvite(this.#crypto, invite));
   }
 
   async nodeFactory(profile: Profile, store: EntryStore): Promise<(options: NodeOptions) => ClusterNode> {
@@ -138,11 +141,10 @@ export class FleetLibrary implements Library {
     if (invite === undefined && ephemeral)
       throw new HostError("option_invalid", "ephemeral: the node needs a secret, or an invite with uses");
     if (!mayBeFirst && text === undefined && this.search.hasSeeds && storedProfile(store) === undefined)
-      this.#warn({
-        code: "secret_missing",
-        message:
-          "seeds is set, but neither secret nor invite, so this node founds a cluster of its own: check that the secret's variable is set",
-      });
+      throw new HostError(
+        "option_invalid",
+        "seeds is set, but neither secret nor invite, so this node would found a cluster of its own: set the secret's variable, or start the first node without seeds",
+      );
     if (invite === undefined) return undefined;
     return {
       invite,
@@ -176,7 +178,7 @@ export class FleetLibrary implements Library {
       answer = await (stored === undefined ? within(FIRST_ANSWER_MS, asked) : asked);
       if (answer !== undefined) invites = invitesOf(crypto, secrets, opened(answer));
     }
-    this.#use(invites);
+    this.invites = invites;
     const newest = invites[0] as Invite;
     const isMember = stored !== undefined && holdsSecret(stored) && !hasLeft(store) && !isJoinUnfinished(store);
     if (isMember && answer === undefined && stored.cluster !== newest.cluster)

@@ -7,7 +7,6 @@ import { SYNCED_WITHIN_MS } from "../device/synced.ts";
 import { endKey, invitationBy } from "../membership/decisions.ts";
 import { textOfInvite } from "../membership/invite.ts";
 import { deciderOf, isValid, sharedKeysOf } from "../membership/keys.ts";
-import { hasOtherMembers } from "./catch-up.ts";
 import type { FleetMethods, SharedInviteOptions } from "./contract.ts";
 import { refuseIfOutdated } from "./features.ts";
 import type { FleetLibrary } from "./library.ts";
@@ -24,10 +23,17 @@ export function fleetMethods(
 ): FleetMethods & Pick<HostMethods, "remove" | "synced" | "close"> {
   let leaving: Promise<boolean> | undefined;
   device.deliver = async () => {
-    if (leaving !== undefined) return device.engine.handOver();
+    // The result of `leave` says whether the writes were delivered.
+    if (leaving !== undefined) return device.engine.handOver().then(() => true);
     if (!device.hasStore) catchUp.noteLeaving();
     await device.engine.confirm();
-    if (device.engine.hasUnconfirmedWrites && (search.hasSeeds || hasOtherMembers(device))) warnOfUndelivered(device);
+    const isDelivered = !device.engine.hasUnconfirmedWrites || !(search.hasSeeds || device.hasOtherMembers);
+    if (!isDelivered && device.hasStore)
+      device.warnings.warn(
+        "not_delivered",
+        "this node has closed, but no other member has confirmed its last writes. They stay in its store until it runs again",
+      );
+    return isDelivered;
   };
   return {
     invite: (options = {}) => invite(device, options),
@@ -61,14 +67,6 @@ export function warnOfRefusals(device: Device): void {
   };
 }
 
-function warnOfUndelivered(device: Device): void {
-  const outcome = device.hasStore ? "They stay in its store until it runs again" : "They may be lost";
-  device.warnings.warn(
-    "not_delivered",
-    `this node has closed, but no other member has confirmed its last writes. ${outcome}: to be sure, await synced() first`,
-  );
-}
-
 function invite(device: Device, options: SharedInviteOptions): string {
   const signer = device.signer();
   const terms = termsFrom(options, signer.now);
@@ -86,6 +84,7 @@ function invite(device: Device, options: SharedInviteOptions): string {
 async function leave(device: Device): Promise<boolean> {
   const { engine } = device;
   try {
+    await engine.spreadOwnRecords();
     const holders = await engine.confirm();
     if (device.node.cluster.standing !== "member") return !engine.hasUnconfirmedWrites;
     endOwnKeys(device);

@@ -3,15 +3,21 @@
  * while no member of the fleet runs.
  */
 
-import type { LiveRecord, OperatorKeyId, SignedRecord } from "@arctic/core";
+import type { ClusterNode, LiveRecord, OperatorKeyId, SignedRecord } from "@arctic/core";
 import { issueRecord, operatorKeyFrom } from "@arctic/core";
-import { leaseIn, RENEWED_AFTER } from "@arctic/core/internal/fleet";
+import { leaseIn, obsoleteKind, RENEWED_AFTER } from "@arctic/core/internal/fleet";
 import { compareRanks, isShared } from "../collections/item-record.ts";
 import type { Device } from "../device/device.ts";
 import type { Invite } from "../membership/invite.ts";
 import { isAdmin } from "../membership/keys.ts";
 import { identityOf, type NewProfile } from "../membership/profile.ts";
+import { isClientOfSecret } from "./secret.ts";
 import { sharedProfile } from "./shared-invites.ts";
+
+/** True if the cluster has members or invites that do not hold its secret. */
+export function hasInvited({ cluster }: ClusterNode): boolean {
+  return [...cluster.clients.all()].some(({ clientId, ended }) => !isClientOfSecret(clientId) && ended === undefined);
+}
 
 /** Returns the device's profile in the invite's cluster, with its own records and all shared values, signed for that cluster. */
 export function movedProfile(device: Device, invite: Invite): NewProfile {
@@ -31,6 +37,7 @@ export function movedProfile(device: Device, invite: Invite): NewProfile {
     (signer: Parameters<typeof issueRecord>[1]) =>
     ({ kind, id, version, body }: LiveRecord): SignedRecord =>
       issueRecord(crypto, signer, { kind, id, version, customerId }, { body });
-  const records = [...moved.records, ...own.map(signedBy(identity)), ...[...winners].map(signedBy(operator))];
+  const ofAdmins = [...winners, ...node.registry.live(obsoleteKind.name).filter(isByAdmin)];
+  const records = [...moved.records, ...own.map(signedBy(identity)), ...ofAdmins.map(signedBy(operator))];
   return { ...moved, records };
 }

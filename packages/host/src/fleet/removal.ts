@@ -16,7 +16,7 @@ import { sharedInviteFrom, withdrawalBy } from "./shared-invites.ts";
 export async function remove(device: Device, id: string, reason: string): Promise<void> {
   const { node, engine, profile } = device;
   engine.checkRunning();
-  const shared = /^(cli|peer)_/.test(id) ? undefined : sharedInviteIn(device, id);
+  const shared = /^(cli|peer|rot)_/.test(id) ? undefined : sharedInviteIn(device, id);
   const isEphemeral = isId("peer", id) && node.registry.get("lease", id, id) !== undefined;
   const isForgotten = shared === undefined && mayBeForgotten(device, id);
   let delivered: Promise<void> | undefined;
@@ -40,7 +40,7 @@ function mayBeForgotten({ node, id: self }: Device, id: string): boolean {
   const { peers, cluster, registry } = node;
   if (sharedKeysOf(node).size === 0 && registry.live("checkpoint!").length === 0) return false;
   if (isId("peer", id)) return id !== self && (peers.get(id)?.standing ?? "unknown") === "unknown";
-  if (/^(cli|peer)_/.test(id)) return isId("cli", id) && cluster.clients.get(id) === undefined;
+  if (/^(cli|peer|rot)_/.test(id)) return isId("cli", id) && cluster.clients.get(id) === undefined;
   const invite = inviteFrom(id);
   const hasForgotten = registry.live("checkpoint!").length + registry.live("forgotten!").length > 0;
   return hasForgotten && invite.cluster === cluster.id && cluster.clients.get(invite.client) === undefined;

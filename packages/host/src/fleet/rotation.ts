@@ -18,6 +18,9 @@ export const STORED_INVITES = "secrets";
 
 const NONCE_BYTES = 12;
 
+/** An invite, with what its holder says about its cluster. A node of 0.8 says nothing. */
+type Offered = Invite & { readonly has_invited?: boolean | undefined };
+
 /**
  * Returns the invites of the secrets, in their order.
  * @param secrets the newest first
@@ -35,19 +38,23 @@ export function invitesOf(crypto: Crypto, secrets: readonly string[], known: rea
 }
 
 /**
- * Returns the invites into the cluster of `found`, if that cluster outranks the cluster of `own`. The cluster with the
- * older first secret wins, because it may have invited nodes, which cannot move.
+ * Returns the invites into the cluster of `found`, if that cluster outranks the cluster of `own`. Invited nodes cannot
+ * move, so the cluster that has some wins. Otherwise the cluster with the older first secret wins.
  */
 export function betterInvites(
   crypto: Crypto,
   secrets: readonly string[],
-  own: Invite,
-  found: readonly Invite[],
+  own: Offered,
+  found: readonly Offered[],
 ): Invite[] | undefined {
   const invites = invitesOf(crypto, secrets, found);
   const [newest] = invites;
-  if (newest === undefined || !found.some(({ cluster }) => cluster === newest.cluster)) return undefined;
-  const order = newest.records.length - own.records.length || (newest.cluster < own.cluster ? 1 : -1);
+  const other = found.find(({ cluster }) => cluster === newest?.cluster);
+  if (newest === undefined || other === undefined) return undefined;
+  const order =
+    Number(other.has_invited ?? own.has_invited) - Number(own.has_invited) ||
+    newest.records.length - own.records.length ||
+    (newest.cluster < own.cluster ? 1 : -1);
   return newest.cluster !== own.cluster && order > 0 ? invites : undefined;
 }
 
@@ -57,14 +64,14 @@ function cipherOf(crypto: Crypto, secret: string): ChaCha20Poly1305 {
   return new ChaCha20Poly1305(crypto.sha256(new TextEncoder().encode(`arctic/fleet/invite/v1\u0000${secret}`)));
 }
 
-export function sealInvite(crypto: Crypto, invite: Invite): string {
+export function sealInvite(crypto: Crypto, invite: Offered): string {
   const nonce = crypto.randomBytes(NONCE_BYTES);
   const sealed = cipherOf(crypto, invite.secret).seal(nonce, new TextEncoder().encode(JSON.stringify(invite)));
   return base64urlFromBytes(nonce) + base64urlFromBytes(sealed);
 }
 
 /** Returns the invites that these secrets open. */
-export function openInvites(crypto: Crypto, secrets: readonly string[], sealed: readonly string[]): Invite[] {
+export function openInvites(crypto: Crypto, secrets: readonly string[], sealed: readonly string[]): Offered[] {
   return sealed.flatMap((text) => {
     const bytes = bytesFromBase64url(text) ?? new Uint8Array();
     return (bytes.length > NONCE_BYTES ? secrets : []).flatMap((secret) => {
@@ -72,7 +79,7 @@ export function openInvites(crypto: Crypto, secrets: readonly string[], sealed: 
         bytes.subarray(0, NONCE_BYTES),
         bytes.subarray(NONCE_BYTES),
       );
-      return plain === null ? [] : (JSON.parse(new TextDecoder().decode(plain)) as Invite);
+      return plain === null ? [] : (JSON.parse(new TextDecoder().decode(plain)) as Offered);
     });
   });
 }

@@ -2,6 +2,7 @@
 
 import {
   base64urlFromBytes,
+  type ClientId,
   type Crypto,
   createClient,
   founderOf,
@@ -36,8 +37,10 @@ export const SECRET_RULE = `it must be a text of at least ${SHORTEST} random cha
 
 /** Whether a node has joined with a fleet's secret. */
 export function holdsSecret({ member, invite }: Profile): boolean {
-  return member.secret === invite && mintedAt(member.clientId) === FOUNDED_AT;
+  return member.secret === invite && isClientOfSecret(member.clientId);
 }
+
+export const isClientOfSecret = (client: ClientId): boolean => mintedAt(client) === FOUNDED_AT;
 
 /** Returns a function that draws the next bytes from a secret. */
 function drawsFrom(crypto: Crypto, text: string): (length: number) => Uint8Array {

@@ -23,11 +23,16 @@ const NAME_AND_PORT = /^([A-Za-z0-9._-]*[A-Za-z][A-Za-z0-9._-]*):(\d+)$/;
 const TLS_PORT = "443";
 
 /** Throws HostError if the option is wrong. */
-export function seedsFrom(option: unknown = []): readonly string[] {
+export function seedsFrom(hasInvite: boolean, option: unknown = []): readonly string[] {
   const items = typeof option === "string" ? option.split(",") : option;
   if (!Array.isArray(items) || items.some((item) => typeof item !== "string"))
     throw new HostError("option_invalid", "seeds: pass a list of addresses, or one text with commas between them");
   const seeds = items.map((item: string) => item.trim()).filter((item) => item !== "");
+  if (seeds.length === 0 && items.length > 0 && !hasInvite)
+    throw new HostError(
+      "option_invalid",
+      "seeds is empty, so this node would find no fleet: set its variable, or omit the option",
+    );
   for (const seed of seeds) checkAddress(seed, "seeds");
   return seeds;
 }
@@ -106,9 +111,9 @@ export class SeedSearch {
 
   /**
    * Begins to try all seeds. The returned function dials, and is true once each seed has refused since this call, or is a
-   * member that runs. A seed that times out may be a paused member, so it keeps the function false.
+   * member that runs. A seed that times out may be a paused member, so it keeps the function false, unless `acceptsSilence`.
    */
-  begin(device: Device): () => boolean {
+  begin(device: Device, acceptsSilence: () => boolean): () => boolean {
     if (!this.hasSeeds) return () => true;
     const since = clock.elapsedMs();
     let addresses: readonly string[] | undefined;
@@ -129,7 +134,7 @@ export class SeedSearch {
         return now >= dialledAt + REDIAL_MS || (result === "none" && endedAt >= dialledAt);
       });
       for (const address of due.slice(0, DIALS_AT_ONCE)) this.#dial(device, address);
-      return open.length === 0;
+      return open.every((address) => acceptsSilence() && this.#attemptByAddress.get(address)?.result === "silent");
     };
   }
 

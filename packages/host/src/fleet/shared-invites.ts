@@ -17,7 +17,7 @@ import {
 import { leaseIn, RENEWED_AFTER, signLease } from "@arctic/core/internal/fleet";
 import { HostError } from "../base/host-error.ts";
 import { endKey } from "../membership/decisions.ts";
-import { contentOfInvite, type Invite, isInvite, textOfInvite } from "../membership/invite.ts";
+import { contentOfInvite, INVITE_LIFETIME_MS, type Invite, isInvite, textOfInvite } from "../membership/invite.ts";
 import { deciderOf, holdsFoundersKey, isValid, type Signer } from "../membership/keys.ts";
 import { type NewProfile, newcomersDecider, profileOf } from "../membership/profile.ts";
 import type { SharedInviteOptions } from "./contract.ts";
@@ -35,7 +35,8 @@ export function sharedInviteFrom(text: string): Invite | undefined {
 }
 
 /** Returns `undefined` for a single-use invite. Throws HostError if an option is wrong. */
-export function termsFrom({ as, uses, expiresInMs }: SharedInviteOptions, now: Millis): InviteTerms | undefined {
+export function termsFrom(options: SharedInviteOptions, now: Millis): InviteTerms | undefined {
+  const { as, uses, expiresInMs = uses === 1 ? INVITE_LIFETIME_MS : undefined } = options;
   if (uses === undefined && expiresInMs === undefined) return undefined;
   if (as === "device")
     throw new HostError("option_invalid", 'an invite as "device" takes neither uses nor expiresInMs');

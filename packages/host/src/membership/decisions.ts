@@ -13,8 +13,9 @@ import {
   rotateKey,
   type SignedRecord,
 } from "@arctic/core";
+import { withExpiry } from "@arctic/core/internal/fleet";
 import { HostError, type Terms } from "../base/host-error.ts";
-import { endOfInvite, inviteFrom } from "./invite.ts";
+import { endOfInvite, INVITE_LIFETIME_MS, type Invite, inviteFrom } from "./invite.ts";
 import {
   actsAsFounder,
   deciderOf,
@@ -50,8 +51,12 @@ export function invitationBy(signer: Signer, as: "member" | "admin" | "device", 
       'only admins invite others: ask one, or use invite({ as: "device" }) for yourself',
     );
   const secret = secretFrom(crypto);
-  const keyOf = (clientId: ClientId) =>
-    rotateKey(deciderOf(signer, clientId), operatorKeyFrom(crypto, secret, { clientId }), []);
+  const expiring = (by: Decider, record: SignedRecord) =>
+    terms === undefined ? withExpiry(by, record, signer.now + INVITE_LIFETIME_MS) : record;
+  const keyOf = (clientId: ClientId) => {
+    const by = deciderOf(signer, clientId);
+    return expiring(by, rotateKey(by, operatorKeyFrom(crypto, secret, { clientId }), []));
+  };
   if (as === "device") {
     const clients = me !== founder && holdsFoundersKey(signer) ? [me, founder] : [me];
     return { client: me, secret, records: clients.map(keyOf) };
@@ -61,7 +66,7 @@ export function invitationBy(signer: Signer, as: "member" | "admin" | "device", 
   const key = operatorKeyFrom(crypto, secret, { now: by.now });
   const credential = createClient(by, key, as === "admin" ? ["admin"] : ["peers.own"], terms);
   const twins = as === "admin" && actsAsFounder(signer) ? [keyOf(founder)] : [];
-  return { client: key.clientId, secret, records: [credential, ...twins] };
+  return { client: key.clientId, secret, records: [expiring(by, credential), ...twins] };
 }
 
 /** The members, devices and keys that a removal revokes. */
@@ -113,16 +118,17 @@ function memberOrDevice({ node, profile, terms }: Signer, id: string): Target {
   return { member, ids: [member, ...devices], keys };
 }
 
+/** @param text the invite, or the id of its key */
 function unusedInvite({ crypto, node, terms }: Signer, text: string): Target {
-  const { secret, client } = inviteFrom(text);
-  const key = node.cluster.clients.key(operatorKeyFrom(crypto, secret, { clientId: client }).keyId);
-  if (key !== undefined && endOfInvite(node, key) === "withdrawn") return { member: client, ids: [], keys: [] };
+  const keyIdIn = ({ secret, client }: Invite) => operatorKeyFrom(crypto, secret, { clientId: client }).keyId;
+  const key = node.cluster.clients.key(isId("rot", text) ? text : keyIdIn(inviteFrom(text)));
+  if (key !== undefined && endOfInvite(node, key) === "withdrawn") return { member: key.clientId, ids: [], keys: [] };
   if (key === undefined || !isValid(key))
     throw new HostError(
       "option_invalid",
       `this ${terms.device} knows no such unused invite. If someone has joined with it, remove the newcomer by its id`,
     );
-  return { member: client, ids: [], keys: withUnusedKeys(node, [key]) };
+  return { member: key.clientId, ids: [], keys: withUnusedKeys(node, [key]) };
 }
 
 function unknown({ team }: Terms, id: string): HostError {

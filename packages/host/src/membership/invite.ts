@@ -15,6 +15,9 @@ import {
 } from "@arctic/core";
 import { HostError } from "../base/host-error.ts";
 
+/** How long a single-use invite admits its newcomer. */
+export const INVITE_LIFETIME_MS = 7 * 86_400_000;
+
 /** The contents of an invite. Its holder can join the cluster once. */
 export interface Invite {
   /** The member that the newcomer will be. */
@@ -25,6 +28,18 @@ export interface Invite {
   readonly root: LicenseRoot;
   /** The decisions that authorize the new member, and the records of the members to connect to. */
   readonly records: readonly SignedRecord[];
+}
+
+/** A single-use invite that is neither used nor withdrawn, and has not expired. */
+export interface OpenInvite {
+  /** `remove(id)` withdraws the invite. */
+  readonly id: string;
+  readonly as: "member" | "admin" | "device";
+  /** The member that has created it. */
+  readonly by: string;
+  readonly at: Date;
+  /** Absent for an invite that a release before 0.9 has created. */
+  readonly expiresAt?: Date;
 }
 
 export function textOfInvite(content: object): string {

@@ -17,7 +17,7 @@ export interface NodeOptions<K extends Kinds, Listen = never, S extends SharedSc
   extends HostOptions<Listen>,
     FleetOptions {
   /** The kinds that this node reads and writes. It also stores and relays the records of other kinds. */
-  readonly kinds: K;
+  readonly kinds?: K | undefined;
   /** Values that outlive their writer. Every admin can change them, and the latest change wins. */
   readonly shared?: S | undefined;
 }

@@ -1,119 +1,114 @@
-/** Numbers the deletions of a collection of shared values, and lets the old ones expire, so that memory follows the live values. */
+/**
+ * Lets a collection of shared values forget its old deletions. Each write gets a dot, and names the dots that it replaces. An
+ * admin lists the dots that no held record names any longer, and every node then drops and refuses those writes.
+ */
 
-import type { JsonObject, LiveRecord } from "@arctic/core";
-import { deletionCheckpointKind, serialOf, signDeletionCheckpoint } from "@arctic/core/internal/fleet";
+import { base64urlFromBytes, type JsonObject, type LiveRecord } from "@arctic/core";
+import { Dots, obsoleteIn, obsoleteKind, signObsolete } from "@arctic/core/internal/fleet";
 import { clock } from "../base/clock.ts";
-import { HostError } from "../base/host-error.ts";
-import { compareRanks, isDeletion, stampOf } from "../collections/item-record.ts";
+import { compareStamps, winnerOf } from "../collections/change.ts";
+import { isDeletion } from "../collections/item-record.ts";
+import type { Entry } from "../collections/items.ts";
 import type { Device } from "../device/device.ts";
+import { memberWithout, OBSOLETE_WRITES } from "../fleet/features.ts";
 import { deciderOf, isAdmin } from "../membership/keys.ts";
 
-/** How many of the latest deletions stay: if all members have them, and otherwise. */
-const KEPT = { confirmed: 10_000, unconfirmed: 100_000 } as const;
-const REVIEWED_EVERY = 2_500;
-const CONFIRMED_WITHIN_MS = 120_000;
-/** A member without a link to this node cannot confirm. It gets this long to receive a deletion through other members. */
-const SPREADS_WITHIN_MS = 60_000;
+/**
+ * `deletions`: the latest deletions stay as records, so that they also beat the earlier writes that have not arrived yet.
+ * `ranges`: the most that one write names.
+ */
+export const KEPT = { deletions: 10_000, ranges: 32 };
+/** A node waits one to two of these before it lists a replaced write, because another node's list may name it first. */
+const LISTED_AFTER_MS = 500;
 
 export class Deletions {
   readonly #device: Device;
-  readonly #kind: string;
-  readonly #sign: (kind: string, id: string, body: JsonObject) => unknown;
-  #highest = 0;
+  readonly #entriesByItem: () => Iterable<readonly Entry[]>;
+  readonly #run: string;
+  #writes = 0;
+  /** The replaced writes that neither a record nor a list names. */
+  #unlisted = new Dots();
   #sinceReview = 0;
-  #isReviewing = false;
   #cancelWait: (() => void) | undefined;
 
-  /** @param sign signs a record of the collection. Throws HostError */
-  constructor(device: Device, kind: string, sign: (kind: string, id: string, body: JsonObject) => unknown) {
+  constructor(device: Device, entriesByItem: () => Iterable<readonly Entry[]>) {
     this.#device = device;
-    this.#kind = kind;
-    this.#sign = sign;
-    device.onStop(() => this.#cancelWait?.());
+    this.#entriesByItem = entriesByItem;
+    this.#run = base64urlFromBytes(device.signer().crypto.randomBytes(9));
+    device.onStop(() => this.#cancelWait && this.#list());
   }
 
-  /** Returns a number above all known deletions. It follows the clock, so that it also exceeds most unknown deletions. */
-  nextSerial(): number {
-    const checkpoints = this.#device.node.registry.live(deletionCheckpointKind.name);
-    const expired = checkpoints.filter(({ id }) => `${id}!` === this.#kind).map(({ body }) => Number(body.until));
-    this.#highest = Math.max(this.#highest, Math.floor(clock.now()) - 1, ...expired) + 1;
-    return this.#highest;
+  /** Returns the fields that a new write adds to its body. */
+  fieldsOver(entries: readonly Entry[]): JsonObject {
+    const dot = [this.#run, this.#writes++];
+    if (entries.length === 0) return { dot };
+    const replaced = Dots.of(entries.map(({ record }) => record)).beyond(this.#obsolete());
+    const [replaces] = replaced.rangeCount <= KEPT.ranges ? replaced.encoded() : [];
+    return { dot, ...(replaces && { replaces }) };
+  }
+
+  /** Call it when a record takes the place of another record in the registry. */
+  noteReplaced(before: LiveRecord, after: LiveRecord): void {
+    const unnamed = Dots.of([before])
+      .beyond(Dots.of([after]))
+      .beyond(this.#obsolete());
+    if (unnamed.rangeCount === 0 || !this.#isAdmin()) return;
+    this.#unlisted.addAll(unnamed);
+    this.#cancelWait ??= clock.after(LISTED_AFTER_MS * (1 + this.#random()), () => this.#list());
   }
 
   /** Counts the deletions among new records of the collection. */
   note(records: readonly LiveRecord[]): void {
-    for (const serial of records.flatMap((record) => serialOf(record) ?? [])) {
-      if (Number.isSafeInteger(2 * serial)) this.#highest = Math.max(this.#highest, serial);
-      this.#sinceReview += 1;
-    }
-    if (this.#sinceReview >= REVIEWED_EVERY && !this.#isReviewing) void this.#review();
+    const wasDue = this.#isReviewDue();
+    this.#sinceReview += records.filter(isDeletion).length;
+    if (wasDue || !this.#isReviewDue()) return;
+    this.#cancelWait?.();
+    // Leave the turn in which the records are applied.
+    this.#cancelWait = clock.after(0, () => this.#list());
   }
 
-  async #review(): Promise<void> {
-    const device = this.#device;
-    this.#sinceReview = 0;
-    this.#isReviewing = true;
-    try {
-      // Leave the turn in which the records are applied.
-      await this.#wait(0);
-      if (isAdmin(device.node, device.profile.member.clientId)) await this.#expireOld();
-    } catch (error) {
-      // The node has stopped, or can no longer write. Another admin then does this work.
-      if (!(error instanceof HostError)) throw error;
-    } finally {
-      this.#isReviewing = false;
-    }
-    this.note([]);
+  #isReviewDue(): boolean {
+    return this.#sinceReview >= KEPT.deletions / 4;
   }
 
-  async #expireOld(): Promise<void> {
-    const records = this.#device.node.registry.live(this.#kind);
-    const serials = records.flatMap((record) => serialOf(record) ?? []).sort((a, b) => b - a);
-    // Several deletions may have one number.
-    const untilKeeping = (count: number) => (serials.length > count ? (serials[count - 1] as number) - 1 : undefined);
-    const until = untilKeeping(KEPT.confirmed);
-    if (until === undefined) return;
-    this.#keepShadowing(records, until);
-    this.#expire(untilKeeping(KEPT.unconfirmed));
-    if (await this.#haveAllMembersReceived()) this.#expire(until);
-  }
-
-  /** A value that another key has signed stays below its deletion, and would show again. Such a deletion must not expire. */
-  #keepShadowing(records: readonly LiveRecord[], until: number): void {
-    const values = new Set(records.filter((record) => !isDeletion(record)).map(({ id }) => id));
-    const winnerById = new Map(
-      records
-        .filter(({ id }) => values.has(id))
-        .sort(compareRanks)
-        .map((record) => [record.id, record]),
-    );
-    for (const winner of winnerById.values()) {
-      if ((serialOf(winner) ?? Number.POSITIVE_INFINITY) > until) continue;
-      const { serial: _, ...body } = winner.body;
-      this.#sign(this.#kind, winner.id, { ...body, count: stampOf(winner).count + 1 });
-    }
-  }
-
-  async #haveAllMembersReceived(): Promise<boolean> {
-    const device = this.#device;
-    const members = () => device.node.peers.list().filter(({ standing }) => standing === "member");
-    const areRunning = () => members().every(({ link, reachedBy }) => link !== undefined || reachedBy > 0);
-    if (members().length === 0) return true;
-    if (!areRunning() || !(await device.methods.synced(CONFIRMED_WITHIN_MS))) return false;
-    if (members().some(({ link }) => link === undefined)) await this.#wait(SPREADS_WITHIN_MS);
-    return areRunning();
-  }
-
-  #expire(until: number | undefined): void {
-    if (until === undefined) return;
+  #list(): void {
+    const { node, engine } = this.#device;
+    const isReviewDue = this.#isReviewDue();
+    this.#cancelWait?.();
+    this.#cancelWait = undefined;
+    if (isReviewDue) this.#sinceReview = 0;
+    // A node of 0.8 would keep the listed writes, and so never agree with the others.
+    if (!this.#isAdmin() || memberWithout(node, OBSOLETE_WRITES) !== undefined) return;
+    const dots = isReviewDue ? this.#unlisted.addAll(Dots.of(this.#expired())) : this.#unlisted;
     const signer = this.#device.signer();
-    const checkpoint = signDeletionCheckpoint(deciderOf(signer, signer.profile.member.clientId), this.#kind, until);
-    this.#device.engine.tryFeed({ type: "merge", records: [checkpoint] });
+    const by = deciderOf(signer, signer.profile.member.clientId);
+    const records = signObsolete(by, dots, node.registry.live(obsoleteKind.name), node.cluster.clients);
+    this.#unlisted = new Dots();
+    if (records.length > 0) engine.tryFeed({ type: "merge", records });
   }
 
-  #wait(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#cancelWait = clock.after(delayMs, resolve);
-    });
+  /** Returns the records of the old deletions, and the records of other keys that they beat. */
+  #expired(): LiveRecord[] {
+    const deletions: { readonly deletion: Entry; readonly entries: readonly Entry[] }[] = [];
+    for (const entries of this.#entriesByItem())
+      for (const deletion of entries) if (isDeletion(deletion.record)) deletions.push({ deletion, entries });
+    return deletions
+      .sort((a, b) => compareStamps(b.deletion, a.deletion))
+      .slice(KEPT.deletions)
+      .flatMap(({ deletion, entries }) => entries.filter((entry) => winnerOf([deletion, entry]) === deletion))
+      .map(({ record }) => record);
+  }
+
+  #obsolete(): Dots {
+    const { registry, cluster } = this.#device.node;
+    return obsoleteIn(registry.live(obsoleteKind.name), cluster.clients);
+  }
+
+  #isAdmin(): boolean {
+    return isAdmin(this.#device.node, this.#device.profile.member.clientId);
+  }
+
+  #random(): number {
+    return (this.#device.signer().crypto.randomBytes(1)[0] ?? 0) / 256;
   }
 }

@@ -29,8 +29,8 @@ const TERMS: Terms = {
   replacement: "give all nodes the same option secret, so that any of them can start with an empty disk",
 };
 
-/** The property names that a kind cannot use. A node with a `then` property would be treated as a promise. */
-const RESERVED: Readonly<Record<keyof NodeMethods | "then", true>> = {
+/** The property names that a kind cannot use. A kind may hide `invites`, because stores can have records under that name. A node with a `then` property would be treated as a promise. */
+const RESERVED: Readonly<Record<Exclude<keyof NodeMethods, "invites"> | "then", true>> = {
   id: true,
   peers: true,
   onPeers: true,
@@ -58,7 +58,7 @@ export async function openNodeOn<K extends Kinds, Listen, S extends SharedSchema
     "ephemeral",
     "equalAdmins",
     "shared",
-  ]) as NodeOptions<K, Listen, S>;
+  ]) as NodeOptions<K, Listen, S> & { readonly kinds: K };
   const kinds = Object.entries(options.kinds);
   checkKinds(options.kinds);
   const shared = sharedFrom(options);
@@ -113,14 +113,16 @@ export async function openNodeOn<K extends Kinds, Listen, S extends SharedSchema
     async synced(withinMs = SYNCED_WITHIN_MS) {
       const until = clock.elapsedMs() + withinMs;
       const drained = await Promise.all([queue.drained(withinMs), sharedQueue.drained(withinMs)]);
-      return drained.every(Boolean) && fleet.synced(until - clock.elapsedMs());
+      const isSynced = drained.every(Boolean) && (await fleet.synced(until - clock.elapsedMs()));
+      if (isSynced) for (const { settle } of opened) settle?.();
+      return isSynced;
     },
     ...Object.fromEntries(opened.map(({ property, records }) => [property, records])),
   } as HostNode<K, S>;
 }
 
 /** Throws HostError. */
-function sharedFrom({ shared, kinds }: NodeOptions<Kinds, unknown, SharedSchemas>): [string, StandardSchemaV1][] {
+function sharedFrom({ shared, kinds = {} }: NodeOptions<Kinds, unknown, SharedSchemas>): [string, StandardSchemaV1][] {
   const entries = Object.entries(shared || {});
   if ((shared && typeof shared !== "object") || !entries.every(([, schema]) => "~standard" in Object(schema)))
     throw new HostError("option_invalid", "shared: pass an object of schemas");

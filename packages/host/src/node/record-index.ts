@@ -29,7 +29,9 @@ export class RecordIndex {
   readonly #view = new SortedView(
     (key) => this.#byId.get(key)?.[0]?.entry,
     (a, b) => compareTexts(a.id, b.id) || compareTexts(a.owner, b.owner),
+    (entry) => entry,
   );
+  #list: readonly Entry<unknown>[] = Object.freeze([]);
 
   constructor(schema: StandardSchemaV1) {
     this.#schema = schema;
@@ -90,7 +92,8 @@ export class RecordIndex {
   }
 
   list(): readonly Entry<unknown>[] {
-    return this.#view.list();
+    if (this.#view.update()) this.#list = Object.freeze(this.#view.shown.slice());
+    return this.#list;
   }
 
   #read(record: LiveRecord): Indexed | undefined {

@@ -18,6 +18,8 @@ export interface OpenRecords<Api = Records<unknown, unknown>> {
   /** Removes the records that have left the registry. Ignores records of other kinds. */
   drop(keys: readonly RecordKey[]): void;
   reload(): void;
+  /** Called when the node has compared its records with those of the connected members. */
+  settle?(): void;
 }
 
 /** Opens the records of a kind on a device. The caller applies the records that the node already holds. */

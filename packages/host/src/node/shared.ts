@@ -9,10 +9,10 @@ import type { StandardSchemaV1 } from "@standard-schema/spec";
 import { clock } from "../base/clock.ts";
 import { frozen } from "../base/frozen.ts";
 import { HostError, withSubject } from "../base/host-error.ts";
-import { validate } from "../base/schema.ts";
+import { validateStored } from "../base/schema.ts";
 import { type CollectionHost, openCollection } from "../collections/collection.ts";
-import { recordIdOf } from "../collections/item-id.ts";
-import { compareRanks, isDeletion, isShared, kindNameOf, valueIn } from "../collections/item-record.ts";
+import { itemIdOf, recordIdOf } from "../collections/item-id.ts";
+import { compareRanks, isShared, kindNameOf, valueIn } from "../collections/item-record.ts";
 import { type Entry, hasValue } from "../collections/items.ts";
 import type { Device } from "../device/device.ts";
 import { refuseIfOutdated } from "../fleet/features.ts";
@@ -43,13 +43,14 @@ export function openShared(
 ): OpenRecords<SharedValues<unknown, unknown>> {
   const kind = kindNameOf(name, false);
   const signer = hostOf(device);
-  const deletions = new Deletions(device, kind, signer.sign);
+  const deletions = new Deletions(device, () => items.entriesByItem());
+  const entriesOf = (recordId: string) => items.entriesOf(itemIdOf(recordId) ?? "", signer.me);
   const elections: Election[] = [];
   const host: CollectionHost = {
     ...signer,
     onElect: (...election) => void elections.push(election),
-    sign: (_, id, body) =>
-      signer.sign(kind, id, isDeletion({ body }) ? { ...body, serial: deletions.nextSerial() } : body),
+    onReplace: (before, after) => deletions.noteReplaced(before, after),
+    sign: (_, id, body) => signer.sign(kind, id, { ...body, ...deletions.fieldsOver(entriesOf(id)) }),
   };
   const open = openCollection(name, { schema, writers: "admins", maxBytes: MAX_VALUE_BYTES }, host);
   const { collection, items } = open;
@@ -68,7 +69,30 @@ export function openShared(
     open.change(id, json && JSON.parse(json));
   }
 
+  /** True while `items` shows values that have left the registry. */
+  let isOutdated = false;
+  function reload(): void {
+    isOutdated = false;
+    open.reload();
+  }
+
+  /** A list of obsolete writes may arrive before their successors. Their values stay until then, so that no id seems deleted. */
+  function drop(keys: readonly string[]): void {
+    const ids = keys.flatMap((key) => (key.startsWith(`${kind}|`) ? key.slice(key.lastIndexOf("|") + 1) : []));
+    const isShown = ids.some((id) => hasValue(entriesOf(id)));
+    if (isOutdated) return;
+    isOutdated = isShown && device.linked().length > 0;
+    if (!isOutdated) open.review(keys);
+    // If the node stops first, nothing reads the collection again.
+    else device.methods.synced().then(settle, () => undefined);
+  }
+
+  function settle(): void {
+    if (isOutdated) reload();
+  }
+
   return {
+    settle,
     records: {
       ...collection,
       ...writesOf({ name, schema, checkId: recordIdOf }, queue, publisher, write),
@@ -86,15 +110,15 @@ export function openShared(
       deletions.note(own);
       open.apply(own.filter((record) => device.holds(record)));
     },
-    drop: open.review,
-    reload: open.reload,
+    drop,
+    reload,
   };
 }
 
 /** A value that the schema refuses counts as absent, as it does in `list`. */
 function changeIn(schema: StandardSchemaV1, [before, after]: Election): SharedChange<unknown> | undefined {
   const read = (entry: Entry | undefined) => {
-    const result = entry && validate(schema, valueIn(entry.record));
+    const result = entry && validateStored(schema, valueIn(entry.record));
     return entry && result && "value" in result ? { id: entry.id, value: result.value } : undefined;
   };
   const was = read(before);

@@ -4,13 +4,13 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { createSecret, type HostWarning, memoryBackend, openNode } from "@arctic/host";
 import { expect, onTestFinished, test, vi } from "vitest";
 import * as z from "zod";
-import { addressOf, kinds, LOOPBACK } from "../support/nodes.ts";
+import { addressOf, closeAfterTest, kinds, LOOPBACK } from "../support/nodes.ts";
 
 async function start(options: object) {
   const warnings: string[] = [];
   const onWarning = ({ code }: HostWarning) => void warnings.push(code);
   const node = await openNode({ kinds, shared: { flags: z.string() }, listen: LOOPBACK, onWarning, ...options });
-  onTestFinished(() => node.close());
+  closeAfterTest(node);
   return { ...node, warnings, address: addressOf(node) };
 }
 type Replica = Awaited<ReturnType<typeof start>>;
@@ -90,9 +90,10 @@ test("a device with a store teaches a restarted fleet its own admission, the rem
   expect(sold.things.list()).toEqual([]);
 });
 
-test("warnings name a missing secret and a removal that no store holds", async () => {
+test("seeds need a secret, and a warning names a removal that no store holds", async () => {
   const admin = await start({ secret: createSecret() });
-  expect((await start({ secret: undefined, seeds: admin.address })).warnings).toEqual(["secret_missing"]);
+  for (const options of [{ seeds: admin.address }, { secret: createSecret(), seeds: "" }])
+    await expect(start(options)).rejects.toMatchObject({ code: "option_invalid" });
   const { id } = await start({ invite: admin.invite({ uses: 2 }) });
   await admin.remove(id);
   await admin.remove(id);
@@ -165,7 +166,7 @@ test("replicas that found a cluster with a later secret move into the fleet of a
     store: stored,
     seeds: early.address,
   });
-  onTestFinished(() => returned.close());
+  closeAfterTest(returned);
   expect(await returned.synced()).toBe(true);
   expect(returned.things.get("own", early.id)).toBe(1);
   expect(returned.flags.list().map(({ id }) => id)).toEqual(["before", "during"]);

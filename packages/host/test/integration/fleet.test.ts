@@ -2,9 +2,9 @@
 
 import { createSecret, memoryBackend, openNode } from "@arctic/host";
 import { type SteppedClock, startSteppedClock } from "@arctic/testkit/doubles/stepped-clock.ts";
-import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { clock } from "../../src/base/clock.ts";
-import { addressOf, kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
+import { addressOf, closeAfterTest, kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
 
 const WEB = { host: "10.0.0.5", port: 443 };
 const SHORT = { afterMs: 1_500 };
@@ -253,7 +253,7 @@ describe("the life cycle", () => {
     expect([await late.synced(), await lasting.synced()]).toEqual([true, true]);
     await Promise.all([seed.close(), lasting.close()]);
     const again = await openNode({ kinds, store, connection: addressOf(late) });
-    onTestFinished(() => again.close());
+    closeAfterTest(again);
     await expect.poll(() => refusalOf(again.services.put("web", WEB))).toContain("was removed");
     expect(await refusalOf(server({ invite: used, seeds: addressOf(late) }))).toBe("refused");
     expect(namesAt(late)).toEqual(["", "lasting", "late"]);
@@ -289,7 +289,7 @@ describe("the life cycle", () => {
       absent.setOnline(true);
       for (const node of [absent, seed]) await expect.poll(() => namesAt(node)).toEqual(["absent", "seed"]);
       const again = await openNode({ kinds, store, seeds });
-      onTestFinished(() => again.close());
+      closeAfterTest(again);
       await expect.poll(() => refusalOf(again.services.put("web", WEB))).toContain("was removed");
       expect(namesAt(seed)).toEqual(["absent", "seed"]);
     },

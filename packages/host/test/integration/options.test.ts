@@ -14,7 +14,7 @@ async function freeAddress(): Promise<string> {
 
 describe("an option", () => {
   it.each([
-    [{ kinds: undefined }, "kinds: pass"],
+    [{ kinds: 7 }, "kinds: pass"],
     [{ store: 7 }, "store: pass"],
     [{ invite: {} }, "invite: pass"],
     [{ listen: "http://127.0.0.1:7946" }, "listen: pass"],

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Change, memoryBackend, type Operation, openNode } from "@arctic/host";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
+import { closeAfterTest, kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
 
 const web = { host: "10.0.0.5", port: 443 };
 
@@ -49,7 +49,7 @@ describe("synced", () => {
   it("is false while a member refuses a record", async () => {
     const a = await openForTest({ listen: LOOPBACK });
     const b = await openNode({ invite: a.invite(), kinds: {} });
-    onTestFinished(() => b.close());
+    closeAfterTest(b);
     expect(await b.synced(90_000)).toBe(true);
     const { node } = b.core;
     const handle = node.handle.bind(node);
@@ -122,7 +122,7 @@ describe("the changes of a kind", () => {
   it("include other nodes' writes, and the records that go with a removed node", async () => {
     const a = await openForTest({ listen: LOOPBACK });
     const b = await openNode({ invite: a.invite(), kinds });
-    onTestFinished(() => b.close());
+    closeAfterTest(b);
     const changes: Change<unknown>[] = [];
     a.things.onChange((change) => changes.push(change));
     for (const value of [1, 2]) {

@@ -15,8 +15,17 @@ export async function openForTest(
   options: Omit<NodeOptions<typeof kinds, ListenOptions>, "kinds"> = {},
 ): Promise<TestNode> {
   const node = await openNode({ ...options, kinds });
-  onTestFinished(() => node.close());
+  closeAfterTest(node);
   return node;
+}
+
+/** The last node of a test has nobody to deliver its writes to. */
+export function closeAfterTest(node: { close(): Promise<void> }): void {
+  onTestFinished(() =>
+    node.close().catch((error) => {
+      if (error.code !== "not_delivered") throw error;
+    }),
+  );
 }
 
 /** The address at which a node listens. */

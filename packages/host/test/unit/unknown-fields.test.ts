@@ -26,7 +26,13 @@ describe("a value that replaces a stored one", () => {
       { title: "a" },
       { title: "a", due: 1 },
     ],
-    ["stays valid for a strict schema", task.strict(), { title: "a", due: 1 }, { title: "b" }, { title: "b" }],
+    [
+      "keeps the fields that a strict schema does not know",
+      task.strict(),
+      { title: "a", due: 1 },
+      { title: "b" },
+      { title: "b", due: 1 },
+    ],
     [
       "drops a field that the schema renames",
       task.transform(({ note }) => ({ memo: note })),

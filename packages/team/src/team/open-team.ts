@@ -68,8 +68,8 @@ function allKindsOf(collections: Collections): readonly KindDefinition[] {
   });
 }
 
-/** The names that a collection cannot use. A collection may hide `backup`, because stores can have items under that name. */
-const METHODS: Readonly<Record<Exclude<keyof TeamMethods, "backup">, true>> = {
+/** The names that a collection cannot use. A collection may hide `backup` and `invites`, because stores can have items under these names. */
+const METHODS: Readonly<Record<Exclude<keyof TeamMethods, "backup" | "invites">, true>> = {
   me: true,
   device: true,
   invite: true,
@@ -106,20 +106,21 @@ function collectionHostOf(device: Device): CollectionHost {
 }
 
 function methodsOf(device: Device, memberListeners: Listeners): TeamMethods {
-  const { invite, remove, connect, accept, synced, setOnline, backup, close, core } = device.methods;
+  const { invite, invites, remove, connect, accept, synced, setOnline, backup, close, core } = device.methods;
   return {
     me: device.profile.member.clientId,
     device: device.id,
     members: stable(() => membersOf(device)),
     onMembers: (listener) => memberListeners.add(listener),
     invite: withTeamErrors(invite),
+    invites,
     remove: withTeamErrors(remove),
     connect: withTeamErrors(connect),
     accept,
     synced: withTeamErrors(synced),
     setOnline,
     backup: withTeamErrors(backup),
-    close,
+    close: withTeamErrors(close),
     core: {
       get node() {
         return core.node;

@@ -111,7 +111,13 @@ describe("a team of three", () => {
     await expect(anna.things.put("long", "x".repeat(25_000))).rejects.toThrow(
       /^things long: .* 20000 bytes .* maxBytes/,
     );
-    await expect(anna.things.put("fifth", 5)).rejects.toThrow(/^things fifth: .* 4 different ids.* maxItems/);
+    await expect(anna.things.put("fifth", 5)).rejects.toThrow(
+      /^things fifth: .* 4 of the collection's items.* maxItems/,
+    );
+    await anna.things.delete("long");
+    await anna.things.put("fifth", 5);
+    await anna.things.delete("fifth");
+    await anna.things.put("long", values.long);
     await expect(anna.things.put("big", 5n)).rejects.toThrow("not JSON");
     expect(anna.things.get("long")).toBe(values.long);
   });

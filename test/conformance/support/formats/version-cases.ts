@@ -1,4 +1,5 @@
 import { crypto, identityOf, NOW, recordOf, serviceBody, serviceIdOf } from "@arctic/testkit/core/fixtures.ts";
+import { versionAheadMs } from "../../../../packages/core/src/base/limits.ts";
 import { DAY_MS, MINUTE_MS, msFromRfc3339, rfc3339FromMs } from "../../../../packages/core/src/base/time.ts";
 import { nextVersion, recordKey, versionAt } from "../../../../packages/core/src/registry/record.ts";
 import { isAhead, isExpired, renewAt } from "../../../../packages/core/src/registry/retention.ts";
@@ -24,7 +25,7 @@ export function versionVectors() {
       name,
       previous,
       now_ms,
-      version: nextVersion((previous as number | null) ?? undefined, now_ms as number),
+      version: nextVersion((previous as number | null) ?? undefined, now_ms as number, versionAheadMs),
     })),
     instants: [1, 1023, 1024, at(NOW), at(NOW) + 1023, 2 ** 53 - 1].map((version) => ({
       version,

@@ -107,6 +107,8 @@ interface Progress {
   comparison?: Comparison | undefined;
   /** True if the member's pongs have no listings, so that only equal hashes settle a comparison. */
   hasOnlyHashes?: boolean;
+  /** True once the member has said that it is leaving. */
+  isLeaving?: boolean | undefined;
 }
 
 /** Runs the checks of a node. Checks that overlap share their comparisons. */
@@ -175,8 +177,15 @@ export class SyncChecks {
       }
     }
     const holdsAll = new Set(same.filter((bucket) => bucket < BUCKETS)).size === BUCKETS;
+    this.#progress.of(link).isLeaving ||= ping.is_leaving;
     if (holdsAll && this.#isHeir(link, ping.is_leaving)) this.#received = this.#checks;
     return { same, split, listed, ...this.#status() };
+  }
+
+  /** Equal hashes show that the member holds this peer's records, without any check. */
+  handleHeartbeat(link: Link, { hashes }: MessageOf<"heartbeat">): void {
+    const holdsAll = hashes.others === this.#state.registry.hashes.others && this.#state.isMember(link.peer);
+    if (holdsAll && this.#isHeir(link, this.#progress.of(link).isLeaving)) this.#received = this.#checks;
   }
 
   handlePong(link: Link, pong: MessageOf<"pong">): void {

@@ -441,7 +441,7 @@ export class ReachabilityReports {
       if (report.change !== undefined) report.reportedAt = now.monotonic;
       report.change = undefined;
     }
-    const version = nextVersion(this.#own?.version, this.#state.time.forWrites);
+    const version = nextVersion(this.#own?.version, this.#state.time.forWrites, LIMITS.versionAheadMs);
     const head = { kind: "connectivity", id: self, version, customerId };
     const text = JSON.stringify(issueRecord(crypto, identity, head, { body }));
     this.#own = { version, text, madeAt: now.monotonic };

@@ -20,12 +20,13 @@ import { type Link, PerLink } from "../state/link.ts";
 import type { SerializedRecord } from "../state/outbox.ts";
 import type { FleetRules, NodeState } from "../state/state.ts";
 import { checkpointKind, isVoidedBy } from "./checkpoint.ts";
-import { deletionCheckpointKind, dropExpiredDeletions, isExpiredDeletion } from "./expired-deletions.ts";
 import { forgottenKind, isForgottenBy } from "./forgotten.ts";
 import { FormerPeers } from "./former-peers.ts";
 import { type Lease, leaseIn, leaseKind } from "./lease.ts";
 import { Leases } from "./leases.ts";
+import { isObsolete, obsoleteKind, scheduleSweep } from "./obsolete-writes.ts";
 import { Receipts } from "./receipts.ts";
+import { deletionCheckpointKind, dropExpiredDeletions, isExpiredDeletion } from "./stored/deletion-checkpoints.ts";
 
 const REFUSALS: readonly JoinRefusal[] = ["withdrawn", "expired", "used", "removed", "clock"];
 
@@ -58,13 +59,15 @@ export class Fleet implements FleetRules {
     this.#state = state;
     this.#former = new FormerPeers(state, dialer);
     this.#leases = new Leases(state, apply, this.#former);
+    // The last run may have ended between a list and its sweep.
+    scheduleSweep(state);
   }
 
   check(record: SignedRecord, link: Link | undefined): Result<SignedRecord> | undefined {
     const state = this.#state;
     if (record.kind === leaseKind.name && leaseIn(record) === undefined)
       return err("record_malformed", "the body of a lease");
-    if (isExpiredDeletion(state, record)) return err("record_superseded");
+    if (isObsolete(state, record) || isExpiredDeletion(state, record)) return err("record_superseded");
     const isConfirmed = link !== undefined && this.#receipts.confirms(link, record);
     if (
       !isConfirmed &&
@@ -100,7 +103,8 @@ export class Fleet implements FleetRules {
       for (const { key, record: held } of ended)
         if (held.owner !== self || !authority.endingOf(self)) registry.drop(key);
       state.trustChanged();
-    } else if (record.kind === deletionCheckpointKind.name) dropExpiredDeletions(state, record);
+    } else if (record.kind === obsoleteKind.name) scheduleSweep(state);
+    else if (record.kind === deletionCheckpointKind.name) dropExpiredDeletions(state, record);
     else if (record.kind === "peer" && record.owner === state.self && isTombstone(record)) this.#leases.sayFarewell();
   }
 

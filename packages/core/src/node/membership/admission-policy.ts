@@ -1,10 +1,10 @@
 import { type Rejection, rejectionOf } from "../../base/rejection.ts";
 import { base64urlFromBytes } from "../../encoding/base64url.ts";
 import { type ClusterId, type PeerId, ulidOf } from "../../identity/id.ts";
-import { checkRecordProof, type SignedRecord } from "../../registry/record.ts";
+import { checkRecordProof, type SignedRecord, versionAt } from "../../registry/record.ts";
 import type { Authority } from "../../trust/authority.ts";
 import type { Greeting } from "../../trust/handshake.ts";
-import { endOfInvite } from "../../trust/invites.ts";
+import { endOfInvite, expiryOfKey } from "../../trust/invites.ts";
 import type { Dial } from "../state/dial.ts";
 import type { Link } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
@@ -88,9 +88,17 @@ export function isGatekeeperOn(state: NodeState, { peer, direction }: Link): boo
   return standing === undefined ? direction === "in" : standing !== "member";
 }
 
-/** True if an invite signed the record, and its terms or the license allow no further peer. */
-export function isInviteClosed(state: NodeState, record: SignedRecord): boolean {
+/**
+ * True if an invite signed the record, and its terms or the license allow no further peer.
+ * @param shown the ids of the records that this peer has learned from the same guest
+ */
+export function isInviteClosed(state: NodeState, record: SignedRecord, shown: ReadonlySet<string>): boolean {
+  const created = [...state.registry.live("credential"), ...state.registry.live("rotation")];
+  const ofKey = created.find(({ id }) => id === record.owner);
+  // A peer that never knew the invite, as after a restore, cannot tell a late newcomer from a member that it has missed.
+  const usedAt = shown.has(record.owner) ? versionAt(record.version) : state.now.wall;
   return !!(
+    (ofKey && usedAt >= expiryOfKey(ofKey)) ||
     endOfInvite(state.latestAuthority, record.owner, state.now.wall) ||
     (state.latestAuthority.clients.deciderOf(record)?.invite && checkRoom(state, undefined))
   );

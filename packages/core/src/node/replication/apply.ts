@@ -18,6 +18,7 @@ import type { Authority } from "../../trust/authority.ts";
 import type { LinkId } from "../contract/input.ts";
 import type { ClusterView, Equivocation } from "../contract/view.ts";
 import { isGatekeeperOn, isInviteClosed } from "../membership/admission-policy.ts";
+import { PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import { checkQuota, type QuotaResult } from "./quota.ts";
 
@@ -40,6 +41,8 @@ export class Apply {
   readonly #events: ApplyEvents;
   /** The latest pairs of records that an owner signed under one version. */
   readonly #equivocationByKey = new Map<RecordKey, Equivocation>();
+  /** The keys that this peer has learned on a link. */
+  readonly #shownKeys = new PerLink(() => new Set<string>());
   #equivocations = 0;
   /** The time against which the records of the current frame are checked for expiry. */
   #expiresBy = 0;
@@ -110,6 +113,8 @@ export class Apply {
   /** Makes a checked record current. `hash`: its content hash. */
   apply(record: SignedRecord, hash: Uint8Array, from: LinkId | undefined): void {
     const entry = this.#state.registry.put(record, hash);
+    const link = from !== undefined && isOperatorKeyId(record.id) ? this.#state.links.get(from) : undefined;
+    if (link !== undefined && ["credential", "rotation"].includes(record.kind)) this.#shownKeys.of(link).add(record.id);
     this.#state.keyByOwner.set(record.owner, record.key);
     this.#state.outbox.keep(entry.key, entry.record);
     this.#state.updateTrust(entry.record);
@@ -217,7 +222,7 @@ export class Apply {
     const link = from === undefined ? undefined : links.get(from);
     const decided = hooks.fleet?.check(record, link);
     if (decided !== undefined || owner === self) return decided ?? ok(record);
-    if (link && isGatekeeperOn(this.#state, link) && isInviteClosed(this.#state, record))
+    if (link && isGatekeeperOn(this.#state, link) && isInviteClosed(this.#state, record, this.#shownKeys.of(link)))
       return err("record_owner_ended", owner);
     const sender = link?.peer;
     const validateWith = (authority: Authority): Result<SignedRecord> => {

@@ -1,15 +1,13 @@
 /**
- * Checkpoints for deletions. The deletion of a shared value is a record, which would otherwise stay for good. It carries a
- * serial number, and an admin's checkpoint says up to which number the deletions of a kind have expired. Peers drop those
- * deletions, and refuse them if they come back.
+ * Reads the checkpoints of 0.8. A deletion of that release has a serial number, and an admin's checkpoint says up to which number
+ * the deletions of a kind have expired. Peers drop those deletions, and refuse them if they come back.
  */
-import { hasShape, integer, object } from "../../encoding/shape.ts";
-import { isOperatorKeyId } from "../../identity/id.ts";
-import { decisionKind } from "../../kinds/define.ts";
-import type { KindDefinition } from "../../registry/kind.ts";
-import { issueRecord, type SignedRecord, VERSION_PER_MS } from "../../registry/record.ts";
-import type { Decider } from "../../trust/sign-decision.ts";
-import type { NodeState } from "../state/state.ts";
+import { hasShape, integer, object } from "../../../encoding/shape.ts";
+import { isOperatorKeyId } from "../../../identity/id.ts";
+import { decisionKind } from "../../../kinds/define.ts";
+import type { KindDefinition } from "../../../registry/kind.ts";
+import type { SignedRecord } from "../../../registry/record.ts";
+import type { NodeState } from "../../state/state.ts";
 
 const checkpointShape = object({ until: integer(1) });
 
@@ -19,14 +17,7 @@ export const deletionCheckpointKind: KindDefinition = {
   compare: (a, b) => untilOf(a) - untilOf(b),
 };
 
-export function signDeletionCheckpoint(by: Decider, kind: string, until: number): SignedRecord {
-  const { crypto, operator, customerId, now } = by;
-  const head = { kind: deletionCheckpointKind.name, id: kind.slice(0, -1), version: now * VERSION_PER_MS, customerId };
-  return issueRecord(crypto, operator, head, { body: { until } });
-}
-
-/** Returns the serial number of a deletion that can expire. */
-export function serialOf(record: SignedRecord): number | undefined {
+function serialOf(record: SignedRecord): number | undefined {
   const serial = "body" in record ? record.body.serial : undefined;
   return typeof serial === "number" && record.kind.startsWith("app.") && isOperatorKeyId(record.owner)
     ? serial
