@@ -1,4 +1,4 @@
-/** `npm run bench -- fleet [--replacements N]`: ten processes of @arctic/host, beside serf, hypercore and the last release. */
+/** `npm run bench -- fleet [--replacements N] [--shared-only]`: ten processes of @arctic/host, beside serf, hypercore and the last release. */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -8,6 +8,7 @@ import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { limited, median, report, row } from "../support/report.ts";
 import { call, cpuMsOf, type Member, nextEvent, spreadMs, startMember } from "./members.ts";
 import { measureSerf } from "./serf.ts";
+import { sharedRows } from "./shared-rows.ts";
 
 const SIZE = 10;
 const ROUNDS = 3;
@@ -21,7 +22,11 @@ const RIVALS = join(import.meta.dirname, "../../build/rivals");
 const HYPERCORE = "hypercore@11.39.5";
 
 const { values } = parseFlags({
-  options: { replacements: { type: "string", default: "1000" }, json: { type: "boolean" } },
+  options: {
+    replacements: { type: "string", default: "1000" },
+    "shared-only": { type: "boolean" },
+    json: { type: "boolean" },
+  },
 });
 
 /** Runs a job on members that have all met. `settingsOf` gets the first member, once there is one. */
@@ -156,10 +161,15 @@ async function measureHypercore() {
   ).finally(() => rmSync(folder, { recursive: true, force: true }));
 }
 
+const checkout = process.env.ARCTIC_RELEASE_CHECKOUT;
+const shared = await sharedRows(checkout);
+if (values["shared-only"]) {
+  report(shared);
+  process.exit();
+}
 const ours = await withArctic(measureArctic);
 const serf = await measureSerf(SIZE, SINGLE_WRITES);
 const hypercore = await measureHypercore();
-const checkout = process.env.ARCTIC_RELEASE_CHECKOUT;
 const released = await withArctic(measureArctic, checkout);
 const releasedCosts = await replacementCosts(2 + WINDOW, checkout);
 const costs = await replacementCosts(Number(values.replacements));
@@ -192,4 +202,5 @@ report([
   limited("the heap with 100,000 records", "MB", large.heapMb, 130),
   limited("the longest stall while that store opens", "ms", large.stallMs, 100),
   row("start-up CPU time", "ms", ours.startMs, "hypercore", hypercore.startMs, { atMost: 1.5 }),
+  ...shared,
 ]);

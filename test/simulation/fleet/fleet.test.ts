@@ -28,6 +28,6 @@ it("shared values, members and removals outlast deploys, restarts and wrong cloc
 it("each call keeps its promise in drawn histories", async () => {
   const said = await simulate("--promises", "--from", "97", "--seeds", "12");
   expect(said).toMatch(/^(seed \d+: as the model; .*\n){12}$/);
-  for (const event of ["deploy", "flood", "job", "partition", "race", "restart", "rotation"])
+  for (const event of ["absence", "dead machine", "deploy", "job", "partition", "race", "restart", "rotation", "visit"])
     expect(said).toContain(event);
 }, 180_000);

@@ -1,12 +1,14 @@
 /** Draws histories of a fleet's life, in which `Witness` checks each call against the README's table of guarantees. */
 import { createHash } from "node:crypto";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
+import { isDeletion } from "../../../packages/host/src/collections/item-record.ts";
+import { KEPT } from "../../../packages/host/src/node/deletions.ts";
 import { type Member, Witness } from "./witness.ts";
 
-/** One history in this many also deletes more values than a collection remembers. */
-const FLOODED_EVERY = 100;
-const FLOOD = 13_000;
-const FORGOTTEN_WITHIN_MS = 90_000;
+/** One history in this many has the real limits, and crosses them once. The others cross small limits often. */
+const UNSCALED_EVERY = 100;
+const REAL_LIMITS = { ...KEPT };
+const SMALL_LIMITS = { deletions: 40, ranges: 1 };
 const CLOCK_ERRORS_MS = [0, 0, 0, 2_000, -2_000, 3_600_000, -3_600_000];
 
 export class Promises {
@@ -29,6 +31,8 @@ export class Promises {
   /** Rejects at the first broken promise. */
   async run(starts: number): Promise<void> {
     const fleet = this.#fleet;
+    const isUnscaled = this.#seed % UNSCALED_EVERY === 0;
+    Object.assign(KEPT, isUnscaled ? REAL_LIMITS : SMALL_LIMITS);
     await this.#startTogether(this.#pick([[0], [0, 1], [0, 1, 2]]));
     await fleet.settle();
     const events = {
@@ -38,12 +42,15 @@ export class Promises {
       race: () => this.#race(),
       rotation: () => this.#rotate(),
       restart: () => this.#restart(),
+      visit: () => this.#visit(),
+      "dead machine": () => this.#restartBesideDeadMachine(),
+      ...(!isUnscaled && { absence: () => this.#stayAway() }),
     };
     while (fleet.started < starts) {
       const [name, play] = this.#pick(Object.entries(events));
       await this.#play(name, play);
     }
-    if (this.#seed % FLOODED_EVERY === 0) await this.#play("flood", () => this.#flood());
+    if (isUnscaled) await this.#play("absence", () => this.#stayAway());
   }
 
   async #play(name: string, event: () => Promise<void>): Promise<void> {
@@ -122,6 +129,26 @@ export class Promises {
     await fleet.world.finish(Promise.all(ends));
   }
 
+  /** A job publishes a record and leaves, while a replica is busy. That replica still hears of the record. */
+  async #visit(): Promise<void> {
+    const fleet = this.#fleet;
+    const others = [...fleet.running];
+    const busy = this.#pick(others).process;
+    if (others.length > 1) busy.acceptDelayMs = 3_000;
+    await this.#startTogether(fleet.freeMachines().slice(-1));
+    const job = fleet.running.find((member) => !others.includes(member));
+    if (job === undefined || others.some(({ node }) => node.core.node.cluster.id !== job.node.core.node.cluster.id))
+      return;
+    busy.pausedUntilMs = fleet.world.elapsedMs + this.#pick([0, 300, 2_000]);
+    const id = fleet.newId();
+    await fleet.call(job, () => job.node.services.put(id, 1));
+    const isSynced = await fleet.world.finish(fleet.synced(job));
+    const hasLeft = await fleet.world.finish(fleet.end(job, "leave"));
+    await fleet.settle();
+    const deaf = others.find(({ heardOf }) => !heardOf.has(id));
+    if (isSynced && hasLeft && deaf) throw new Error(`${deaf.name} has never heard of the job's last record`);
+  }
+
   /** Both sides write the same few ids, seconds apart. The ids may be new, so that a deletion can precede its value. */
   async #writeInPartition(): Promise<void> {
     const fleet = this.#fleet;
@@ -176,28 +203,72 @@ export class Promises {
     const early = machines.filter(() => this.#random.next() < 0.6);
     await this.#startTogether(early, this.#pick([0, 3_000]));
     for (const member of fleet.running) await fleet.call(member, () => fleet.write(member, fleet.newId(), "put"));
+    const inviter = fleet.running.find(({ process }) => process.computer.clockOffsetMs === 0);
+    if (inviter !== undefined) await fleet.settle();
+    const guest = inviter && this.#random.next() < 0.5 ? await fleet.invite(inviter) : undefined;
     await this.#startTogether(
       machines.filter((machine) => !early.includes(machine)),
       this.#pick([0, 3_000]),
     );
+    if (guest === undefined) return;
+    await fleet.settle();
+    const id = fleet.newId();
+    await fleet.world.call(guest.process, () => guest.node.services.put(id, 1));
+    await fleet.world.pass(30_000);
+    const isWarned = fleet.running.some(({ warnings }) => warnings.includes("other_cluster"));
+    if (!isWarned && fleet.running.some(({ heardOf }) => !heardOf.has(id)))
+      throw new Error("an invited node is stranded");
+    await fleet.world.call(guest.process, () => guest.node.leave());
+    fleet.world.kill(guest.process);
   }
 
-  async #flood(): Promise<void> {
+  /** The power fails, and only the machine with the store returns. */
+  async #restartBesideDeadMachine(): Promise<void> {
     const fleet = this.#fleet;
-    // Deletions last longer while a member is down.
-    if (this.#hasStore && fleet.freeMachines().includes(0)) await this.#startTogether([0]);
-    await fleet.world.pass(FORGOTTEN_WITHIN_MS);
+    const stored = fleet.running.find(({ hasStore }) => hasStore);
+    if (stored === undefined || !(await fleet.world.finish(fleet.synced(stored)))) return;
+    await fleet.world.pass(1_000);
+    const all = [...fleet.running];
+    for (const member of all) fleet.kill(member);
+    for (const { process } of all) process.isUnplugged = true;
+    if (!(await this.#startTogether([stored.machine]))) throw new Error("the replica with the data cannot start");
+    for (const { process } of all) process.isUnplugged = false;
+  }
+
+  /** One replica is away while the others delete more values than a collection remembers. Both sides change old values. */
+  async #stayAway(): Promise<void> {
+    const fleet = this.#fleet;
+    if (fleet.running.length === 1) await this.#startTogether(fleet.freeMachines().slice(-1));
     await fleet.settle();
-    const writer = this.#pick(fleet.running);
-    await fleet.call(writer, async () => {
-      for (let left = FLOOD; left > 0; left -= 1) {
-        await writer.node.flags.put(`brief ${left}`, left);
-        await writer.node.flags.delete(`brief ${left}`);
-      }
-    });
+    const absent = this.#pick(fleet.running);
+    const others = fleet.running.filter((member) => member !== absent);
+    const ids = Array.from({ length: 6 }, () => fleet.newId());
+    const change = (by: Member, id: string, type: "put" | "delete") => fleet.call(by, () => fleet.write(by, id, type));
+    for (const id of [...ids, ...ids, ...ids]) {
+      await change(this.#pick(fleet.running), id, "put");
+      await fleet.settle();
+    }
+    absent.process.side = 1;
+    for (const id of ids)
+      await change(this.#pick([absent, this.#pick(others)]), id, this.#pick(["put", "delete"] as const));
+    await change(absent, fleet.newId(), "put");
+    await fleet.world.pass(this.#pick([0, 100_000]));
+    const flood = 1.3 * KEPT.deletions;
+    for (const writer of [this.#pick(others), ...(this.#random.next() < 0.3 ? [absent] : [])])
+      await fleet.call(writer, async () => {
+        for (let left = flood; left > 0; left -= 1) {
+          await writer.node.flags.put(`brief ${writer.name} ${left}`, left);
+          await writer.node.flags.delete(`brief ${writer.name} ${left}`);
+        }
+      });
+    await fleet.world.pass(this.#pick([2_000, 100_000]));
+    await fleet.settle();
     await fleet.world.pass(10_000);
-    for (const { name, node } of fleet.running)
-      if (node.core.node.registry.size >= FLOOD) throw new Error(`${name} keeps all deletions`);
+    for (const { name, node } of fleet.running) {
+      const held = [...node.core.node.registry.all()].filter(({ kind }) => kind.startsWith("app.flags"));
+      const deletions = held.filter((record) => "body" in record && isDeletion(record)).length;
+      if (deletions > 1.25 * KEPT.deletions) throw new Error(`${name} keeps ${deletions} deletions`);
+    }
   }
 
   /** The replica with a store closes in place of leaving, so that it stays a member. */

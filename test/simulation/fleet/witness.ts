@@ -27,6 +27,8 @@ export interface Member {
   readonly warnings: readonly string[];
   /** The shared values, as the subscriber and the listener for changes have been told them. */
   readonly told: { listed: Values; changed: Record<string, number> };
+  /** The ids of the records that `onChange` has reported. */
+  readonly heardOf: ReadonlySet<string>;
 }
 
 export interface Start {
@@ -128,13 +130,23 @@ export class Witness {
         if (change.type === "put") told.changed[change.id] = change.value;
         else delete told.changed[change.id];
       });
-      const member = { name, machine, hasStore, process, node, warnings, told };
+      const heardOf = new Set<string>();
+      node.services.onChange(({ id }) => void heardOf.add(id));
+      const member = { name, machine, hasStore, process, node, warnings, told, heardOf };
       if (isFirst && this.#opening === 0 && started === this.started) this.#sources.add(member);
       this.running.push(member);
       await node.services.put(name, 1);
       return member;
     };
     return this.world.start(process, open, delayMs);
+  }
+
+  /** Opens a node that holds no secret, and so cannot follow the replicas into another cluster. */
+  async invite(inviter: Member): Promise<Pick<Member, "process" | "node">> {
+    const invite = await this.call(inviter, async () => inviter.node.invite());
+    const process = new Process({ name: "guest", clockOffsetMs: 0, disk: new Map(), isDiskFull: false });
+    const options = { name: "guest", kinds, shared, invite, onWarning: () => undefined };
+    return { process, node: await this.world.call(process, () => openNodeOn(this.world.platformOf(process), options)) };
   }
 
   async write(member: Member, id: string, type: "put" | "delete"): Promise<void> {
@@ -144,12 +156,19 @@ export class Witness {
     await (value === undefined ? member.node.flags.delete(id) : member.node.flags.put(id, value));
   }
 
-  /** After `synced`, a node has each confirmed write that a replica at its seeds has had all along. */
+  /**
+   * After `synced`, a node has each confirmed write that a replica at its seeds has had all along. A replica with a store
+   * does not wait for a seed that times out.
+   */
   synced(member: Member): Promise<boolean> {
     return this.world.start(member.process, async () => {
+      const answers = ({ process }: Member) =>
+        process.side === member.process.side &&
+        process.acceptDelayMs === 0 &&
+        process.pausedUntilMs <= this.world.elapsedMs;
+      const sources = [...this.#sources].filter((one) => !member.hasStore || answers(one));
       const owed = [...this.#writeById].filter(
-        ([id, { value, isConfirmed }]) =>
-          isConfirmed && [...this.#sources].some((one) => one.node.flags.get(id) === value),
+        ([id, { value, isConfirmed }]) => isConfirmed && sources.some((one) => one.node.flags.get(id) === value),
       );
       const own = this.#writesBy(member);
       if (!(await member.node.synced())) return false;
@@ -160,13 +179,16 @@ export class Witness {
     });
   }
 
-  /** If `leave` is true, or `close` does not warn, another replica has the node's writes. */
+  /** If `leave` is true, or `close` resolves, another replica has the node's writes. With a store, `close` only warns. */
   end(member: Member, how: "leave" | "close", delayMs = 0): Promise<boolean> {
     const end = async () => {
       const others = this.running.filter((other) => other !== member);
-      const isTrue = (await member.node[how]()) !== false;
+      const result = await member.node[how]().catch((error) => {
+        if (error.code !== "not_delivered") throw error;
+        return false;
+      });
       await Promise.resolve();
-      const isDelivered = isTrue && !member.warnings.includes("not_delivered");
+      const isDelivered = result !== false && !(member.hasStore && member.warnings.includes("not_delivered"));
       // A replica that leaves at the same time does not count, because the write would end with it.
       const heirs = how === "leave" ? others.filter((other) => this.running.includes(other)) : others;
       for (const [id, { value, isConfirmed }] of isDelivered ? this.#writesBy(member) : [])
@@ -211,7 +233,7 @@ export class Witness {
     const hasStore = this.running.some((member) => member.hasStore);
     const agreed = valuesIn(this.running[0]?.node.flags.list() ?? []);
     for (const { name, node, told, process } of this.running) {
-      const alive = node.peers().flatMap((peer) => (peer.isAlive ? peer.name : []));
+      const alive = node.peers().flatMap((peer) => (peer.isAlive && peer.name !== "guest" ? peer.name : []));
       const values = valuesIn(node.flags.list());
       if (process.pausedUntilMs > this.world.elapsedMs) return `${name} is paused`;
       if (!isDeepStrictEqual(alive.sort(), names)) return `${name} is in a cluster with ${alive}, not ${names}`;

@@ -32,6 +32,8 @@ export class Process {
   acceptDelayMs = 0;
   /** As after SIGSTOP, the process runs nothing until then. */
   pausedUntilMs = 0;
+  /** A machine without power does not even refuse a connection. */
+  isUnplugged = false;
   readonly computer: Computer;
   readonly pipes = new Set<Pipe>();
 
@@ -151,10 +153,12 @@ export class World {
     const wait = (ms: number) => new Promise<void>((resolve) => this.#schedule(process, ms, resolve));
     await wait(1);
     const listener = this.#listenerByAddress.get(address);
-    if (listener === undefined || listener.process.isKilled) throw new Error("connection refused");
-    const { side, acceptDelayMs, pausedUntilMs } = listener.process;
+    if (listener === undefined || (listener.process.isKilled && !listener.process.isUnplugged))
+      throw new Error("connection refused");
+    const { side, acceptDelayMs, pausedUntilMs, isUnplugged } = listener.process;
     const timeoutMs = isSearch ? DIAL_TIMEOUT_MS.search : DIAL_TIMEOUT_MS.member;
-    const takesMs = side === process.side ? Math.max(acceptDelayMs, pausedUntilMs - this.elapsedMs) : timeoutMs;
+    const takesMs =
+      side === process.side && !isUnplugged ? Math.max(acceptDelayMs, pausedUntilMs - this.elapsedMs) : timeoutMs;
     if (takesMs > 0) await wait(Math.min(takesMs, timeoutMs));
     if (takesMs >= timeoutMs) throw new DOMException("no answer in time", "TimeoutError");
     if (listener.process.isKilled) throw new Error("connection reset");

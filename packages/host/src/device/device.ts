@@ -72,6 +72,7 @@ export class Device {
   readonly warnings: Warnings;
   /** When this run began, by the monotonic clock. */
   readonly startedAt = clock.elapsedMs();
+  isListening = false;
   /** Why a member has last refused this device. */
   refusal: JoinFailure | undefined;
   /** A library replaces this once the device has opened. */
@@ -199,6 +200,7 @@ export class Device {
    */
   start(addresses: readonly string[]): void {
     const { options, platform, tabs } = this.#parts;
+    this.isListening = addresses.length > 0;
     this.engine.start(options.name, addresses);
     tabs?.attach({
       onSaved: (entries) => this.#onSavedByTab(entries),

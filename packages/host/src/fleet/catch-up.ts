@@ -130,9 +130,9 @@ export class CatchUp {
     };
   }
 
-  /** Such a node has nothing to deliver, and all the data that it can get. */
-  #isRestartingAlone({ profile, firstLinkedAt, engine }: Device): boolean {
+  /** Such a node has all the data that it can get. The others fetch its writes when they return, if it listens. */
+  #isRestartingAlone({ profile, firstLinkedAt, engine, isListening }: Device): boolean {
     const isOfFleet = holdsSecret(profile) && this.#search.hasSeeds;
-    return this.#hasData && isOfFleet && firstLinkedAt === undefined && !engine.hasUnconfirmedWrites;
+    return this.#hasData && isOfFleet && firstLinkedAt === undefined && (isListening || !engine.hasUnconfirmedWrites);
   }
 }
