@@ -18,15 +18,20 @@ export interface Outcome {
 const first = z.object({ text: z.string() });
 const second = first.extend({ extra: z.string().optional() });
 const third = first.extend({ extra: z.string() });
+/** All devices edit one card, but each changes only the field that is named after it. */
+const cards = z.record(z.string(), z.string());
+const MAX_NOTES = 2;
 /** Versions of the application. The second version accepts the writes of every version. */
 const VERSIONS = [
-  { notes: { schema: first, maxItems: 2 }, presence: { schema: first, expires: true } },
+  { cards, notes: { schema: first.strict(), maxItems: MAX_NOTES }, presence: { schema: first, expires: true } },
   {
+    cards,
     notes: { schema: second, maxBytes: 20_000 },
     presence: { schema: second, expires: true },
     tags: { schema: second, maxBytes: 20_000 },
   },
   {
+    cards,
     notes: { schema: third, maxBytes: 20_000 },
     presence: { schema: third },
     tags: { schema: third, maxBytes: 20_000 },
@@ -34,12 +39,14 @@ const VERSIONS = [
 ] as const;
 const ITEMS = ["notes a", "notes b", "notes c", "presence a", "tags a"];
 const HOUR_MS = 3_600_000;
+const INVITE_LASTS_MS = 7 * 24 * HOUR_MS;
 const CLOCK_OFFSETS_MS = [0, 0, 3, -3, 1_000, -1_000, 8_760, -87_600].map((hours) => hours * HOUR_MS);
 const STEPS = 40;
 /** A device that already has a connection dials the other devices only twice a minute. */
 const CONVERGES_WITHIN_MS = 600_000;
 
-type Team = TeamMethods & Partial<Record<string, Collection<Value, Value>>>;
+type Card = Record<string, string>;
+type Team = TeamMethods & Partial<Record<string, Collection<Value, Value>>> & { cards: Collection<Card, Card> };
 
 interface Host extends Computer {
   readonly listens: boolean;
@@ -68,6 +75,7 @@ class History {
   readonly #isSureByRemoved = new Map<string, boolean>();
   /** An admin whose disk is never replaced, and who is never removed. */
   #keeper!: Host;
+  #unusedInvite = "";
 
   constructor(library: Library, random: Random) {
     this.#library = library;
@@ -85,12 +93,14 @@ class History {
         const host = this.#pick(this.#hosts);
         const draw = this.#random.next();
         const fault = this.#random.pick(chosen);
-        if (draw < 0.45) await this.#write(host);
+        if (draw < 0.1) await this.#editCard(host);
+        else if (draw < 0.45) await this.#write(host);
         else if (draw < 0.55) await this.#share(host);
         else if (fault !== undefined && (await this.#strike(fault, host))) faults.push(fault);
         await this.#world.pass(this.#pick([1, 1, 30, 300, 300, 3_000, 12_000]));
       }
       await this.#finish();
+      await this.#tryOldInvite();
     } catch (error) {
       this.#violations.push(`failed: ${error instanceof Error ? error.message : error}`);
     }
@@ -105,6 +115,8 @@ class History {
     this.#keeper = await this.#add("ben", version(), true, await inviteBy(anna, "admin"));
     await this.#add("carl", version(), false, await inviteBy(anna, "member"));
     await this.#add("dora", version(), false, await inviteBy(this.#keeper, "member"));
+    this.#unusedInvite = await inviteBy(this.#keeper, "member");
+    await this.#world.call(this.#keeper.process, () => this.#keeper.team.cards.put("card", {}));
     await this.#world.pass(3_000);
     for (const host of this.#hosts) host.copy = { disk: new Map(host.disk), made: [] };
   }
@@ -144,12 +156,37 @@ class History {
     );
     const value = host.version === 0 ? { text } : { text, extra };
     const change = () => (isDeletion ? collection.delete(id) : collection.put(id, value));
-    const refusal = await this.#world.call(host.process, change).then(() => undefined, String);
-    this.#log(host, `${isDeletion ? "deletes" : `puts "${text}" in`} ${item} over ${shown?.value?.text}`, refusal);
-    if (refusal !== undefined) return;
-    write.mustSurvive = !this.#isSureByRemoved.has(device);
+    const hasRoom = collection.list().length + collection.invalid().length < MAX_NOTES;
+    const what = `${isDeletion ? "deletes" : `puts "${text}" in`} ${item} over ${shown?.value?.text}`;
+    const code = await this.#attempt(host, write, what, change);
+    if (code === "record_quota" && hasRoom) this.#violations.push(`full: ${host.name} cannot write ${item}`);
+  }
+
+  async #editCard(host: Host): Promise<void> {
+    const { cards, device } = host.team;
+    const text = `${host.name} ${this.#trace.length}`;
+    const shown = this.#model.writeOf(fieldOf(host, device));
+    const write = this.#model.add(
+      { item: `card ${device}`, value: { text }, device, isClockRight: host.clockOffsetMs === 0 },
+      [...host.made, ...(shown === undefined ? [] : [shown])],
+    );
+    await this.#attempt(host, write, `signs the card "${text}"`, () =>
+      cards.put("card", { ...cards.get("card"), [device]: text }),
+    );
+  }
+
+  /** Resolves to the code of the refusal, if there is one. */
+  async #attempt(host: Host, write: Write, what: string, change: () => Promise<void>): Promise<string | undefined> {
+    const refusal = await this.#world.call(host.process, change).then(
+      () => undefined,
+      (error) => error,
+    );
+    this.#log(host, what, refusal && String(refusal));
+    if (refusal !== undefined) return refusal.code;
+    write.mustSurvive = !this.#isSureByRemoved.has(write.device);
     host.made.push(write);
     if (host !== this.#keeper) host.unshared.push(write);
+    return undefined;
   }
 
   /** Waits until the keeper has a host's writes on its disk, if that is possible now. */
@@ -277,6 +314,12 @@ class History {
     this.#violations.push(...complaints);
   }
 
+  async #tryOldInvite(): Promise<void> {
+    for (const host of this.#hosts) host.clockOffsetMs = INVITE_LASTS_MS;
+    const late = await this.#add("fred", 1, false, this.#unusedInvite).catch(() => undefined);
+    if (late !== undefined) this.#violations.push("admitted: an invite works after seven days");
+  }
+
   #compareWith(newcomer: Host): string[] {
     const removed = new Set(this.#isSureByRemoved.keys());
     const staying = this.#staying();
@@ -294,6 +337,11 @@ class History {
         this.#model.complaintOf(item, value, name === "presence", removed) ?? [],
       ].flat();
     });
+    for (const device of new Set(this.#hosts.map(({ team }) => team.device))) {
+      const field = fieldOf(newcomer, device);
+      complaints.push(...[this.#model.complaintOf(`card ${device}`, field, false, removed) ?? []].flat());
+      if (staying.some((host) => fieldOf(host, device)?.text !== field?.text)) complaints.push("differs: the card");
+    }
     for (const host of staying) {
       if (newcomer.team.presence?.get(host.name) === undefined) complaints.push(`lost: the last write of ${host.name}`);
       const listed = host.team.members().flatMap(({ devices }) => devices.map(({ id }) => id));
@@ -314,6 +362,11 @@ class History {
   #log({ name }: Host, what: string, refusal?: string): void {
     this.#trace.push(`${this.#world.elapsedMs} ms: ${name} ${what}${refusal === undefined ? "" : ` (${refusal})`}`);
   }
+}
+
+function fieldOf({ team }: Host, device: string): Value | undefined {
+  const text = team.cards.get("card")?.[device];
+  return text === undefined ? undefined : { text };
 }
 
 function placeOf({ team }: Host, item: string): { collection: Collection<Value, Value> | undefined; id: string } {

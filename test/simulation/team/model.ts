@@ -72,8 +72,19 @@ export class Model {
       const fault = beater.seen.has(write) ? "revived" : "earlier change wins";
       return `${fault}: ${item} is ${shown.text} in spite of ${nameOf(beater)}`;
     }
-    return shown.extra === write.value?.extra ? undefined : `field erased: ${item} has the extra ${shown.extra}`;
+    // A write that has left the field as it was keeps any value that no edit of the field had replaced.
+    const edits = [...write.seen].filter(isEditOfExtra);
+    const sources = isEditOfExtra(write)
+      ? [write]
+      : writes.filter((other) => !edits.some(({ seen }) => seen.has(other)));
+    return sources.some(({ value }) => value && value.extra === shown.extra)
+      ? undefined
+      : `field erased: ${item} has the extra ${shown.extra}`;
   }
+}
+
+function isEditOfExtra({ value }: Write): boolean {
+  return value !== undefined && value.extra?.trimEnd() === value.text;
 }
 
 function nameOf({ value, device }: Write): string {
