@@ -296,9 +296,11 @@ it("a node opens the store of a fleet of 0.8, whose deleted values stay deleted 
   const { at, json } = open("fleet-0.8");
   const { now, secret, flags } = json("expected.json");
   travelTo(now);
-  const node = await openNode({ kinds: {}, shared: { flags: z.boolean() }, secret, store: at("seed.db") });
+  const node = await openNode({ shared: { flags: z.boolean() }, secret, store: at("seed.db") });
   onTestFinished(() => node.close());
   expect(node.flags.list()).toMatchObject(flags);
+  await node.flags.delete(flags[0].id);
+  expect(node.flags.list()).toMatchObject(flags.slice(1));
 });
 
 it("an agent reads the notifications of version 1", () => {

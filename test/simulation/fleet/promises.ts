@@ -43,6 +43,7 @@ export class Promises {
       rotation: () => this.#rotate(),
       restart: () => this.#restart(),
       visit: () => this.#visit(),
+      "return after a deploy": () => this.#returnAfterDeploy(),
       "dead machine": () => this.#restartBesideDeadMachine(),
       ...(!isUnscaled && { absence: () => this.#stayAway() }),
     };
@@ -220,6 +221,20 @@ export class Promises {
       throw new Error("an invited node is stranded");
     await fleet.world.call(guest.process, () => guest.node.leave());
     fleet.world.kill(guest.process);
+  }
+
+  /** The replica with the store is down while all others are replaced. It still holds their leases when it returns. */
+  async #returnAfterDeploy(): Promise<void> {
+    const fleet = this.#fleet;
+    const stored = fleet.running.find(({ hasStore }) => hasStore);
+    const old = fleet.running.filter(({ hasStore }) => !hasStore);
+    if (stored === undefined || old.length === 0) return;
+    fleet.kill(stored);
+    await this.#startTogether(fleet.freeMachines().slice(-1));
+    for (const member of old) await this.#end(member, "leave");
+    await fleet.world.pass(5_000);
+    if (!(await this.#startTogether([stored.machine])))
+      throw new Error("synced() waits for the replicas that have left");
   }
 
   /** The power fails, and only the machine with the store returns. */

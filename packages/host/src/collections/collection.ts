@@ -3,6 +3,7 @@ import { HostError } from "../base/host-error.ts";
 import { Listeners } from "../base/listeners.ts";
 import { checkedJson } from "../base/schema.ts";
 import type { InvalidItem, Item } from "./item-copy.ts";
+import { itemIdOf } from "./item-id.ts";
 import { kindsOf } from "./item-record.ts";
 import { hasValue, Items, type ItemsOptions } from "./items.ts";
 import { type CollectionOptions, DEFAULT_MAX_ITEMS } from "./schema.ts";
@@ -91,7 +92,13 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const listeners = new Listeners();
   const iterators: Iterators = { isClosed: false, wakes: new Set() };
   const mayWrite = (member: string) => writers !== "admins" || host.isAdmin(member);
-  const { memberOf, isHeld, onElect, onReplace } = host;
+  const { memberOf, isHeld, onElect } = host;
+  /** For each record that is being applied, the record whose place it takes. */
+  const replaced = new Map<LiveRecord, LiveRecord>();
+  const onReplace = (before: LiveRecord, after: LiveRecord) => {
+    replaced.set(after, before);
+    host.onReplace?.(before, after);
+  };
   const isPerMember = writers === "author";
   const items = new Items({ schema, isPerMember, memberOf, mayWrite, isHeld, onElect, onReplace });
   const writer = new Writer(name, options, host);
@@ -104,7 +111,14 @@ export function openCollection(name: string, options: CollectionOptions, host: C
     for (const record of mine) writer.note(record);
     const hasChanged = mine.map((record) => items.apply(record)).includes(true);
     for (const change of lost) writer.repeat(change, items.entriesOf(change.id, host.me));
+    for (const record of host.aside && mayWrite(host.me) ? mine : []) keepUp(record, replaced.get(record));
+    replaced.clear();
     if (hasChanged) listeners.call();
+  };
+  const keepUp = (record: LiveRecord, before: LiveRecord | undefined) => {
+    const id = itemIdOf(record.id);
+    const entries = id === undefined || record.owner === host.device ? [] : items.entriesOf(id, host.me);
+    if (entries.some((entry) => entry.record === record)) writer.keepUp(id as string, entries, before ? [before] : []);
   };
   const reload = () => {
     const records = kinds.flatMap((kind) => host.records(kind));
@@ -122,13 +136,15 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const write = async (id: string, readValue: () => JsonValue | undefined) => {
     try {
       const value = readValue();
-      const exists = hasValue(items.entriesOf(id, host.me));
+      const entries = items.entriesOf(id, host.me);
+      const exists = hasValue(entries);
       if (value !== undefined && !exists && items.countBy(host.device) >= maxItems)
         throw new HostError(
           "record_quota",
           `this device has written ${maxItems} of the collection's items: delete some, or raise the collection's maxItems`,
         );
-      if (value !== undefined || exists) change(id, value);
+      // The deletion of an unknown id beats the earlier writes that have not arrived yet.
+      if (value !== undefined || exists || (entries.length === 0 && mayWrite(host.me))) change(id, value);
       await host.saved();
     } catch (error) {
       throw host.errorOf(error, `${name} ${id}`);

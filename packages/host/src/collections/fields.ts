@@ -45,9 +45,18 @@ export function editOf(records: readonly LiveRecord[], value: JsonValue, stamp: 
       (other) => JSON.stringify(fieldOf(other, field)) === JSON.stringify(fieldOf(value, field)),
     );
   const changed = Object.keys({ ...before.value, ...value }).filter((field) => !isKept(field));
-  const edits = new Map([...before.edits, ...changed.map((field) => [field, stamp] as const)]);
+  return fieldsOf(before.base, new Map([...before.edits, ...changed.map((field) => [field, stamp] as const)]));
+}
+
+/** Like {@link mergedValue}, with the fields of a body that holds this value. */
+export function mergedBody(records: readonly LiveRecord[]): { value: JsonValue | undefined; fields: JsonObject } {
+  const version = merged(records);
+  return { value: mergedValue(records), fields: version ? fieldsOf(version.base, version.edits) : {} };
+}
+
+function fieldsOf(oldest: Stamp, edits: Version["edits"]): JsonObject {
   const fields: Encoded[] = [];
-  let { base } = before;
+  let base = oldest;
   let chars = 0;
   for (const [field, one] of [...edits].sort(([, a], [, b]) => compareStamps(b, a))) {
     const encoded = [one.era, one.at, one.count, field] as const;

@@ -7,6 +7,7 @@ import { bodyOf, isDeletion, kindNameOf, rankOf, stampOf, valueIn } from "./item
 import type { Entry } from "./items.ts";
 import { type CollectionOptions, DEFAULT_VALUE_BYTES } from "./schema.ts";
 import { viewOf, withUnknownFields } from "./unknown-fields.ts";
+import { upkeepOf } from "./upkeep.ts";
 
 /** A writer's dependencies on its device. */
 export interface WriterHost {
@@ -21,6 +22,8 @@ export interface WriterHost {
   catchingUpSince(): number | undefined;
   /** Signs a record, and begins to save it. Throws HostError. */
   sign(kind: string, id: string, body: JsonObject): LiveRecord;
+  /** Runs writes that the application has not asked for. Absent if the collection needs none. */
+  readonly aside?: (write: () => void) => void;
 }
 
 /** The signed bytes of a record besides its kind, id and body. */
@@ -76,6 +79,12 @@ export class Writer {
       // If the device cannot write, drop the change. The device then shows the same value as the other devices.
       if (!(error instanceof HostError)) throw error;
     }
+  }
+
+  /** Signs the record that an item needs after another device's change, if any. */
+  keepUp(id: string, entries: readonly Entry[], replaced: readonly LiveRecord[]): void {
+    const body = upkeepOf(entries, this.#host.device, replaced);
+    if (body !== undefined) this.#host.aside?.(() => this.#sign(this.#durableKind, id, body));
   }
 
   /**

@@ -170,6 +170,17 @@ export class Engine {
     }
   }
 
+  /** Runs writes that the application has not asked for. Nobody awaits their delivery, and they may be refused. */
+  aside(write: () => void): void {
+    const sinceWrite = this.#sinceWrite;
+    try {
+      write();
+    } catch (error) {
+      if (!(error instanceof HostError)) throw error;
+    }
+    this.#sinceWrite = sinceWrite;
+  }
+
   /** Feeds an input and ignores the result. Does nothing while the store is failing, or after `stop`. */
   tryFeed(input: Input): void {
     if (!this.#isClosed && this.#driver.storageError === undefined) this.#driver.feed(input);

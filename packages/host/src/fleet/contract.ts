@@ -43,6 +43,7 @@ export interface FleetMethods {
   /**
    * Removes this node and its records from the cluster, and closes it. Resolves to true if a member that is not
    * leaving has confirmed all its writes. Otherwise they may be lost, and the others may treat the node as dead.
+   * A node whose store may have the last copy of the shared values then only closes, and stays a member.
    * @example
    * ```ts
    * process.once("SIGTERM", () => node.leave());

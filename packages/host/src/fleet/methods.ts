@@ -1,4 +1,5 @@
 import { founderOf } from "@arctic/core";
+import { isShared } from "../collections/item-record.ts";
 import { joinError } from "../device/admission.ts";
 import type { HostMethods } from "../device/contract.ts";
 import type { Device } from "../device/device.ts";
@@ -87,11 +88,14 @@ async function leave(device: Device): Promise<boolean> {
     await engine.spreadOwnRecords();
     const holders = await engine.confirm();
     if (device.node.cluster.standing !== "member") return !engine.hasUnconfirmedWrites;
+    const hasHeir = holders.some(({ is_leaving }) => !is_leaving);
+    // The store of a former member is never read again.
+    if (!hasHeir && device.hasStore && [...device.node.registry.all()].some(isShared)) return false;
     endOwnKeys(device);
     engine.feed({ type: "leave" });
     await engine.saved();
     await device.delivered();
-    return holders.some(({ is_leaving }) => !is_leaving);
+    return hasHeir;
   } finally {
     await device.methods.close();
   }

@@ -6,7 +6,7 @@
 import { base64urlFromBytes, type JsonObject, type LiveRecord } from "@arctic/core";
 import { Dots, obsoleteIn, obsoleteKind, signObsolete } from "@arctic/core/internal/fleet";
 import { clock } from "../base/clock.ts";
-import { compareStamps, winnerOf } from "../collections/change.ts";
+import { compareStamps, ranked } from "../collections/change.ts";
 import { isDeletion } from "../collections/item-record.ts";
 import type { Entry } from "../collections/items.ts";
 import type { Device } from "../device/device.ts";
@@ -20,6 +20,14 @@ import { deciderOf, isAdmin } from "../membership/keys.ts";
 export const KEPT = { deletions: 10_000, ranges: 32 };
 /** A node waits one to two of these before it lists a replaced write, because another node's list may name it first. */
 const LISTED_AFTER_MS = 500;
+const DELETION_BYTES = 400;
+
+/** Returns the records with a value that a deletion beats. */
+function deletedValuesIn(entries: readonly Entry[]): LiveRecord[] {
+  const records = entries.length < 2 ? [] : ranked(entries).map(({ record }) => record);
+  const first = records.findIndex(isDeletion);
+  return first < 0 ? [] : records.slice(first).filter((record) => !isDeletion(record));
+}
 
 export class Deletions {
   readonly #device: Device;
@@ -57,10 +65,11 @@ export class Deletions {
     this.#cancelWait ??= clock.after(LISTED_AFTER_MS * (1 + this.#random()), () => this.#list());
   }
 
-  /** Counts the deletions among new records of the collection. */
-  note(records: readonly LiveRecord[]): void {
+  /** Weighs what a new record of the collection leaves behind: its deletion, and the deleted values in the records of other keys. */
+  note(record: LiveRecord, entries: readonly Entry[]): void {
     const wasDue = this.#isReviewDue();
-    this.#sinceReview += records.filter(isDeletion).length;
+    if (isDeletion(record)) this.#sinceReview += 1;
+    for (const { body } of deletedValuesIn(entries)) this.#sinceReview += JSON.stringify(body).length / DELETION_BYTES;
     if (wasDue || !this.#isReviewDue()) return;
     this.#cancelWait?.();
     // Leave the turn in which the records are applied.
@@ -87,16 +96,16 @@ export class Deletions {
     if (records.length > 0) engine.tryFeed({ type: "merge", records });
   }
 
-  /** Returns the records of the old deletions, and the records of other keys that they beat. */
+  /** Returns the records of the old deletions, and of all deleted values. */
   #expired(): LiveRecord[] {
-    const deletions: { readonly deletion: Entry; readonly entries: readonly Entry[] }[] = [];
-    for (const entries of this.#entriesByItem())
-      for (const deletion of entries) if (isDeletion(deletion.record)) deletions.push({ deletion, entries });
-    return deletions
-      .sort((a, b) => compareStamps(b.deletion, a.deletion))
-      .slice(KEPT.deletions)
-      .flatMap(({ deletion, entries }) => entries.filter((entry) => winnerOf([deletion, entry]) === deletion))
-      .map(({ record }) => record);
+    const deletions: Entry[] = [];
+    const values: LiveRecord[] = [];
+    for (const entries of this.#entriesByItem()) {
+      deletions.push(...entries.filter(({ record }) => isDeletion(record)));
+      values.push(...deletedValuesIn(entries));
+    }
+    const old = deletions.sort((a, b) => compareStamps(b, a)).slice(KEPT.deletions);
+    return [...old.map(({ record }) => record), ...values];
   }
 
   #obsolete(): Dots {

@@ -107,8 +107,8 @@ export function openShared(
       const own = records.filter(
         (record) => record.kind === kind && isShared(record) && "body" in record,
       ) as LiveRecord[];
-      deletions.note(own);
       open.apply(own.filter((record) => device.holds(record)));
+      for (const record of own) deletions.note(record, entriesOf(record.id));
     },
     drop,
     reload,

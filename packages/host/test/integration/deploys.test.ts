@@ -253,3 +253,22 @@ test("shared values and invites with terms are refused while an outdated member 
   await expect.poll(() => admin.peers().filter(({ isAlive }) => isAlive)).toHaveLength(1);
   await admin.flags.put("switch", "on");
 });
+
+test("the last replica keeps the shared values in its store when it leaves", async () => {
+  const options = { secret: createSecret(), store: memoryBackend() };
+  const last = await start(options);
+  await last.flags.put("switch", "on");
+  expect(await last.leave()).toBe(false);
+  expect((await start(options)).flags.get("switch")).toBe("on");
+});
+
+test("the values that another admin has deleted leave the writer's records", async () => {
+  const producer = await start({});
+  const worker = await start({ invite: producer.invite({ as: "admin" }) });
+  const ids = Array.from({ length: 30 }, (_, at) => `job${at}`);
+  await producer.flags.batch(ids.map((id) => ({ type: "put", id, value: "x".repeat(50_000) })));
+  await worker.synced();
+  await worker.flags.batch(ids.map((id) => ({ type: "delete", id })));
+  await expect.poll(() => JSON.stringify([...producer.core.node.registry.all()]).length).toBeLessThan(1_000_000);
+  await expect.poll(() => producer.flags.list()).toEqual([]);
+});

@@ -101,6 +101,7 @@ function collectionHostOf(device: Device): CollectionHost {
     records: (kind) => device.node.registry.live(kind),
     isHeld: (record) => device.holds(record),
     sign: (kind, id, body) => device.writes.feed({ type: "write", kind, id, body }) as LiveRecord,
+    aside: (write) => device.engine.aside(write),
     saved: () => device.writes.saved(),
   };
 }

@@ -5,6 +5,7 @@
  * records, a peer that has left would count as a member.
  */
 
+import { retentionMs } from "../../base/limits.ts";
 import { type Millis, SECOND_MS } from "../../base/time.ts";
 import {
   boolean,
@@ -147,7 +148,7 @@ export class SyncChecks {
         const linked = members();
         const waiting = linked.filter((link) => this.#progress.of(link).passed < check);
         for (const link of waiting) state.timers.set(`${link.id} compare`, 0, () => this.#ask(link));
-        return linked.length > 0 && waiting.length === 0;
+        return linked.length > waiting.length && waiting.every((link) => hasFarClock(state, link));
       },
       statuses: () =>
         members()
@@ -269,6 +270,7 @@ export class SyncChecks {
         const target = earlier?.get(key) ?? Math.max(version, ownVersion);
         // Both sides have reached the target, and differ only in a later write.
         if (version !== ownVersion && Math.min(version, ownVersion) >= target) continue;
+        if (earlier !== undefined && this.#isOfDeparted(key, own !== undefined, hash !== undefined)) continue;
         differing.set(key, target);
         if (own !== undefined && ownVersion > version) offered.push(own);
         else wanted.push(key.split("|") as WantedKey);
@@ -280,11 +282,24 @@ export class SyncChecks {
     sendOffer(outbox, link, offered);
   }
 
+  /** True if only one side has the record, because its owner's lease has lapsed on the other side. It will lapse on both. */
+  #isOfDeparted(key: RecordKey, isHere: boolean, isThere: boolean): boolean {
+    const { registry, links, hooks, self } = this.#state;
+    const owner = key.split("|")[1] as PeerId;
+    if (isHere === isThere || owner === self || links.to(owner) !== undefined) return false;
+    return isHere ? registry.get("lease", owner, owner) !== undefined : hooks.fleet?.hasLapsed(owner) === true;
+  }
+
   #ranges(): (bucket: number) => Ranges {
     const others = new Ranges(this.#state, "others");
     const peers = new Ranges(this.#state, "peers");
     return (bucket) => (bucket % COMPARED < BUCKETS ? others : peers);
   }
+}
+
+/** One side of such a link takes the other side's records for expired, so the two may never agree. */
+function hasFarClock({ now }: NodeState, { heartbeat }: Link): boolean {
+  return heartbeat !== undefined && Math.abs(now.monotonic + heartbeat.clockOffsetMs - now.wall) > retentionMs / 2;
 }
 
 function partsNumbered(number: number): number[] {

@@ -159,6 +159,10 @@ export class Fleet implements FleetRules {
     if (link.direction === "out") this.#introduce(link);
   }
 
+  hasLapsed(peer: PeerId): boolean {
+    return this.#former.get(peer) !== undefined;
+  }
+
   greet(link: Link): void {
     this.#introduce(link);
     this.#receipts.give(link);

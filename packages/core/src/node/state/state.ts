@@ -52,6 +52,8 @@ export interface FleetRules {
   /** Drops what this peer knows about owners that no held decision names. */
   forgetStrangers(): void;
   handleGuest(link: Link, message: MessageOf<"guest">): void;
+  /** True if this peer has seen the lease of that peer lapse. */
+  hasLapsed(peer: PeerId): boolean;
   /** Called before the first heartbeat to a member. */
   greet(link: Link): void;
 }

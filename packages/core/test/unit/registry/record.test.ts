@@ -100,9 +100,11 @@ describe("a version", () => {
     expect(nextVersion(versionOf(NOW), NOW)).toBe(versionOf(NOW) + 1);
     expect(nextVersion(versionOf(NOW + 9 * MINUTE_MS), NOW)).toBe(versionOf(NOW + 9 * MINUTE_MS) + 1);
   });
-  it("follows the clock if the previous version is more than ten minutes ahead", () => {
-    expect(nextVersion(versionOf(NOW + 11 * MINUTE_MS), NOW)).toBe(versionOf(NOW));
-    expect(nextVersion(Number.MAX_SAFE_INTEGER, NOW)).toBe(versionOf(NOW));
+  it("exceeds a previous version from the future, unless the caller limits how far that may be ahead", () => {
+    const ahead = versionOf(NOW + 11 * MINUTE_MS);
+    expect(nextVersion(ahead, NOW)).toBe(ahead + 1);
+    expect(nextVersion(ahead, NOW, 10 * MINUTE_MS)).toBe(versionOf(NOW));
+    expect(nextVersion(Number.MAX_SAFE_INTEGER, NOW, 10 * MINUTE_MS)).toBe(versionOf(NOW));
   });
   it("is a safe integer until 2248", () => {
     expect(Number.isSafeInteger(nextVersion(undefined, Date.UTC(2248, 0, 1)))).toBe(true);

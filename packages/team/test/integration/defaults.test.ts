@@ -1,0 +1,95 @@
+/** What a team keeps and refuses without any option. */
+import { join } from "node:path";
+import { clock } from "@arctic/host/internal";
+import { openTeam } from "@arctic/team";
+import { type } from "arktype";
+import * as v from "valibot";
+import { expect, it, onTestFinished, vi } from "vitest";
+import * as z from "zod";
+import { folderForTest, LOOPBACK, openForTest } from "../support/teams.ts";
+
+const collections = { tasks: z.object({ title: z.string(), isDone: z.boolean() }) };
+const task = { title: "old", isDone: false };
+const DAY_MS = 86_400_000;
+
+async function pair() {
+  const folder = folderForTest();
+  const anna = await openForTest({ collections, listen: LOOPBACK, store: join(folder, "anna.db") });
+  const ben = await openForTest({ collections, invite: anna.invite(), store: join(folder, "ben.db") });
+  await ben.tasks.put("a", task);
+  await ben.synced();
+  return { anna, ben, folder };
+}
+
+it("merges concurrent edits of different fields", async () => {
+  const { anna, ben } = await pair();
+  ben.setOnline(false);
+  await anna.tasks.put("a", { ...task, title: "new" });
+  await ben.tasks.put("a", { ...task, isDone: true });
+  ben.setOnline(true);
+  for (const team of [anna, ben]) await expect.poll(() => team.tasks.get("a")).toEqual({ title: "new", isDone: true });
+});
+
+it("keeps an edit that a restored device has forgotten", async () => {
+  const { anna, ben, folder } = await pair();
+  await ben.backup(join(folder, "backup.db"));
+  await ben.tasks.put("a", { ...task, title: "new" });
+  await ben.synced();
+  await ben.close();
+  anna.setOnline(false);
+  const restored = await openForTest({ collections, store: join(folder, "backup.db") });
+  await restored.tasks.put("a", { ...task, isDone: true });
+  anna.setOnline(true);
+  for (const team of [anna, restored])
+    await expect.poll(() => team.tasks.get("a"), { timeout: 30_000 }).toEqual({ title: "new", isDone: true });
+});
+
+it("takes a deleted value out of its writer's record", async () => {
+  const { anna } = await pair();
+  await anna.tasks.delete("a");
+  await expect.poll(() => JSON.stringify(anna.core.node.registry.live("app.tasks!"))).not.toContain('"title"');
+});
+
+it("deletes an item that has not arrived yet", async () => {
+  const { anna, ben } = await pair();
+  ben.setOnline(false);
+  await anna.tasks.put("b", task);
+  await expect.poll(() => Date.now() - Number(anna.tasks.list()[1]?.at)).toBeGreaterThan(1);
+  await ben.tasks.delete("b");
+  ben.setOnline(true);
+  await expect.poll(() => anna.tasks.get("b")).toBeUndefined();
+});
+
+it.each([
+  ["zod", z.strictObject({ title: z.string() })],
+  ["valibot", v.strictObject({ title: v.string() })],
+  ["arktype", type({ title: "string", "+": "reject" })],
+])("a strict schema of %s reads and keeps a newer field", async (_, tasks) => {
+  const { anna } = await pair();
+  const older = await openForTest({ collections: { tasks }, invite: anna.invite() });
+  await older.synced();
+  expect(older.tasks.get("a")).toEqual({ title: "old" });
+  await older.tasks.put("a", { title: "new" });
+  await expect.poll(() => anna.tasks.get("a")).toEqual({ title: "new", isDone: false });
+});
+
+it("rejects a close that loses a write", async () => {
+  const { anna } = await pair();
+  const carl = await openTeam({ collections, invite: anna.invite() });
+  carl.setOnline(false);
+  await carl.tasks.put("b", task);
+  await expect(carl.close()).rejects.toMatchObject({ code: "not_delivered" });
+});
+
+it("lists an invite until it is withdrawn, or seven days have passed", async () => {
+  const { anna } = await pair();
+  const withdrawn = anna.invite();
+  await anna.remove(String(anna.invites()[0]?.id));
+  await expect(openTeam({ collections, invite: withdrawn })).rejects.toMatchObject({ code: "not_admitted" });
+  const forgotten = anna.invite();
+  expect(anna.invites()).toMatchObject([{ as: "member", by: anna.me }]);
+  const now = vi.spyOn(clock, "now").mockImplementation(() => Date.now() + 7 * DAY_MS);
+  onTestFinished(() => now.mockRestore());
+  expect(anna.invites()).toEqual([]);
+  await expect(openTeam({ collections, invite: forgotten })).rejects.toMatchObject({ reason: "expired" });
+});
