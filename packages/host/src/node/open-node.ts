@@ -29,7 +29,10 @@ const TERMS: Terms = {
   replacement: "give all nodes the same option secret, so that any of them can start with an empty disk",
 };
 
-/** The property names that a kind cannot use. A kind may hide `invites`, because stores can have records under that name. A node with a `then` property would be treated as a promise. */
+/**
+ * The property names that a kind cannot use. A node with a `then` property would be treated as a promise. A kind may hide
+ * `invites`, because stores can have records under that name.
+ */
 const RESERVED: Readonly<Record<Exclude<keyof NodeMethods, "invites"> | "then", true>> = {
   id: true,
   peers: true,

@@ -153,11 +153,7 @@ function hostOf(device: Device): CollectionHost {
           "write_refused",
           "this node's secret or invite was withdrawn: start it with the present one",
         );
-      const version = nextVersion(
-        device.node.registry.get(kind, operator.keyId, id)?.version,
-        clock.now(),
-        Number.POSITIVE_INFINITY,
-      );
+      const version = nextVersion(device.node.registry.get(kind, operator.keyId, id)?.version, clock.now());
       const customerId = device.node.cluster.license.customer_id;
       const record = issueRecord(crypto, operator, { kind, id, version, customerId }, { body });
       device.engine.feed({ type: "merge", records: [record] });
