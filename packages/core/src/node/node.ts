@@ -413,7 +413,7 @@ export class Node implements ClusterNode {
     this.#heartbeats.handlePong(link, message);
     this.#flowControl.handlePong(link, message.nonce);
     this.#duplicates.handlePong(link, message);
-    this.syncChecks?.handlePong(link, message);
+    if (this.syncChecks?.handlePong(link, message)) this.#own.synced();
     // An answer refutes the suspicion of others.
     if (this.#state.isMember(link.peer) && this.#reports.isSuspected(link.peer)) this.#reports.reached(link.peer);
   }

@@ -7,9 +7,11 @@ const PLAIN = /^[A-Za-z0-9._-]+$/;
  * Returns the id of an item's record. Each UTF-8 byte that a record id may not contain becomes `:` and its hex value.
  */
 export function recordIdOf(itemId: string): string {
-  if (typeof itemId === "string" && itemId.length <= MAX_ID_LENGTH && PLAIN.test(itemId)) return itemId;
+  if (typeof itemId !== "string" || itemId === "")
+    throw new HostError("value_refused", "an item's id must be a non-empty string");
+  if (itemId.length <= MAX_ID_LENGTH && PLAIN.test(itemId)) return itemId;
   // A lone surrogate has no UTF-8 encoding, so other devices would show the item under another id.
-  if (typeof itemId === "string" && !itemId.isWellFormed())
+  if (!itemId.isWellFormed())
     throw new HostError("value_refused", "an item's id must be well-formed Unicode: it has half of a surrogate pair");
   const bytes = new TextEncoder().encode(itemId);
   const parts = [...bytes].map((byte) => {
@@ -17,7 +19,6 @@ export function recordIdOf(itemId: string): string {
     return PLAIN.test(character) ? character : `:${byte.toString(16).padStart(2, "0")}`;
   });
   const id = parts.join("");
-  if (id === "") throw new HostError("value_refused", "an item's id must be a non-empty string");
   if (id.length > MAX_ID_LENGTH)
     throw new HostError("value_refused", `the id ${itemId.slice(0, 40)}… is too long: use a shorter one`);
   return id;

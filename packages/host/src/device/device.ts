@@ -358,6 +358,7 @@ export class Device {
 
   /** Applies an invitation's decisions, and returns the contents of its invite. Throws HostError. */
   issue({ client, secret, records: decisions }: Invitation): Invite {
+    this.engine.renewPeerRecord();
     this.engine.feed({ type: "decide", records: decisions });
     const { cluster } = this.node;
     const needed = decisions.flatMap((decision) => {

@@ -15,6 +15,7 @@ import {
   type PeerId,
   rfc3339FromMs,
   type SignedRecord,
+  versionAt,
 } from "@arctic/core";
 import { createRecordsNode, Driver, isRestriction, StoreError, type Transport } from "@arctic/core/host";
 import { beginSyncCheck, hasBacklog, type SyncCheck, type SyncStatus } from "@arctic/core/internal/fleet";
@@ -22,6 +23,8 @@ import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { errorFrom, HostError, removedError, type Terms, unsavedError } from "../base/host-error.ts";
 import type { Profile } from "../membership/profile.ts";
 import type { EntryStore } from "../store/entry-store.ts";
+
+const RENEWED_AFTER_MS = 14 * 86_400_000;
 
 /** The kinds of records that a library stores, and the rules for them. */
 export interface RecordRules extends Pick<NodeOptions, "kinds" | "unknownKinds" | "writesAtOnce"> {
@@ -168,6 +171,14 @@ export class Engine {
     } catch (error) {
       throw error instanceof StoreError ? unsavedError(this.#options.store.name, error) : error;
     }
+  }
+
+  /** Core renews records only after it has met a member. Until then, a newcomer may refuse this node's record as expired. */
+  renewPeerRecord(): void {
+    const { peerId } = this.#options.identity;
+    const record = this.node.registry.get("peer", peerId, peerId);
+    if (record && "body" in record && versionAt(record.version) < clock.now() - RENEWED_AFTER_MS)
+      this.feed({ type: "write", kind: "peer", id: peerId, body: record.body });
   }
 
   /** Runs writes that the application has not asked for. Nobody awaits their delivery, and they may be refused. */

@@ -45,6 +45,8 @@ export function invitationBy(signer: Signer, as: "member" | "admin" | "device", 
   const { crypto, node, profile } = signer;
   const me = profile.member.clientId;
   const founder = founderOf(profile.cluster);
+  if (!["member", "admin", "device"].includes(as))
+    throw new HostError("option_invalid", 'as: pass "member", "admin" or "device"');
   if (as !== "device" && !isAdmin(node, me))
     throw new HostError(
       "decision_without_right",

@@ -70,3 +70,38 @@ describe.each([
       expect([notes.get("own"), notes.get("shared")]).toEqual(["new", expect.stringMatching(/new|forgotten/)]);
   });
 });
+
+describe("a device that has been off", () => {
+  afterEach(() => void vi.restoreAllMocks());
+
+  it("invites after 40 days, before it has met a member", async () => {
+    const options = { collections, store: memoryBackend(), listen: LOOPBACK, onWarning: () => undefined };
+    const before = await openForTest(options);
+    await (await openForTest({ collections, invite: before.invite() })).close();
+    await before.notes.put("n", "x");
+    const port = Number(
+      String(before.core.node.registry.live("peer").flatMap(({ body }) => body.addresses)).match(/:(\d+)/)?.[1],
+    );
+    await before.close();
+    setClockBack(-40 * 24);
+    const after = await openForTest({ ...options, listen: { ...LOOPBACK, port } });
+    const newcomer = await openForTest({ collections, invite: after.invite() });
+    await expect.poll(() => newcomer.notes.get("n")).toBe("x");
+  });
+
+  it("renews its expiring items as soon as it has synced", async () => {
+    const quiet = { collections: { notes: { schema: z.string(), expires: true } }, onWarning: () => undefined };
+    const server = await openForTest({ ...quiet, listen: LOOPBACK });
+    const store = memoryBackend();
+    const before = await openForTest({ ...quiet, store, invite: server.invite() });
+    await before.notes.put("n", "x");
+    await before.close();
+    const versionAtServer = () => Number(server.core.node.registry.live("app.notes")[0]?.version);
+    const written = versionAtServer();
+    setClockBack(-20 * 24);
+    const after = await openForTest({ ...quiet, store });
+    await after.synced();
+    await after.close();
+    await expect.poll(versionAtServer).toBeGreaterThan(written);
+  });
+});

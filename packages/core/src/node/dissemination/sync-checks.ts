@@ -189,11 +189,12 @@ export class SyncChecks {
     if (holdsAll && this.#isHeir(link, this.#progress.of(link).isLeaving)) this.#received = this.#checks;
   }
 
-  handlePong(link: Link, pong: MessageOf<"pong">): void {
+  /** True if the pong ends a comparison. */
+  handlePong(link: Link, pong: MessageOf<"pong">): boolean {
     const { registry, now } = this.#state;
     const progress = this.#progress.of(link);
     const { comparison } = progress;
-    if (comparison?.nonce !== pong.nonce) return;
+    if (comparison?.nonce !== pong.nonce) return false;
     const { open, startedAt } = comparison;
     progress.hasOnlyHashes = !hasShape(answerShape, pong);
     const { catching_up, is_leaving }: SyncStatus = hasShape(statusShape, pong) ? pong : {};
@@ -204,11 +205,12 @@ export class SyncChecks {
     comparison.nonce = undefined;
     // Slow down during a long transfer, because each round hashes the buckets that have changed.
     comparison.nextRoundAt = now.monotonic + Math.min(SECOND_MS, (now.monotonic - startedAt) / 4);
-    if (open.size > 0) return;
+    if (open.size > 0) return false;
     progress.passed = comparison.check;
     progress.status = { ...comparison.status, is_leaving };
     if (this.#isHeir(link, is_leaving)) this.#received = Math.max(this.#received, comparison.check);
     progress.comparison = undefined;
+    return true;
   }
 
   /** A member that is leaving keeps no records. That does not matter if the cluster has no third member. */

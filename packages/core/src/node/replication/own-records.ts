@@ -164,6 +164,14 @@ export class OwnRecords {
     this.#awaitQuiet(this.#sync);
   }
 
+  /** Ends the first sync, because this peer has all that a member held. A short run would otherwise never renew. */
+  synced(): void {
+    if (this.#sync === "done") return;
+    this.#state.timers.cancel("first sync");
+    this.#sync = "done";
+    this.renew();
+  }
+
   /** Renews the records that are due. */
   renew(): void {
     const { registry, self, kinds, time } = this.#state;
@@ -188,10 +196,7 @@ export class OwnRecords {
     const waitMs = endsAt - this.#state.now.monotonic;
     if (waitMs > 0) this.#state.timers.set("first sync", waitMs, () => this.#awaitQuiet(sync));
     else if (this.#state.skewsMs().length === 0) this.#sync = "awaited";
-    else {
-      this.#sync = "done";
-      this.renew();
-    }
+    else this.synced();
   }
 
   /**
