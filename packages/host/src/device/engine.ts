@@ -274,8 +274,10 @@ export class Engine {
     const startedAt = clock.elapsedMs();
     let covered = this.#sinceWrite;
     let check = beginSyncCheck(this.node);
-    // If all linked members are leaving, a member that they reach must take over.
-    const unlinked = this.node.peers.list().filter(({ link, reachedBy }) => link === undefined && reachedBy > 0);
+    // If all linked members are leaving, a member that they reach must take over. A new link counts once it is greeted.
+    const unlinked = this.node.peers
+      .list()
+      .filter(({ hashes, standing, reachedBy }) => hashes === undefined && standing === "member" && reachedBy > 0);
     let isDialling = false;
     for (let until = startedAt + REMOVAL_DELIVERY_MS; clock.elapsedMs() < until; ) {
       const hasPassed = check.hasPassed();
@@ -286,7 +288,8 @@ export class Engine {
       }
       if (hasPassed || !isGreeted(this)) {
         if (unlinked.length === 0 || check.statuses().some(({ is_leaving }) => !is_leaving)) break;
-        if (!isDialling) for (const { peerId } of unlinked.slice(0, DIALLED_HEIRS)) this.#dialNow(peerId);
+        const heirs = isDialling ? [] : unlinked.filter(({ link }) => link === undefined);
+        for (const { peerId } of heirs.slice(0, DIALLED_HEIRS)) this.#dialNow(peerId);
         isDialling = true;
       }
       this.#driver.feed({ type: "wake" });
