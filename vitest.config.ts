@@ -33,7 +33,7 @@ function configure(project: Project): TestProjectInlineConfiguration {
       environment: "node",
       // Node loads the sources itself. Vite's module runner would turn each use of an import into a call of a getter.
       experimental: { viteModuleRunner: false, nodeLoader: false },
-      execArgv: ["--conditions=arctic-source", "--disable-warning=ExperimentalWarning"],
+      execArgv: ["--conditions=arctic-source"],
       env: { ARCTIC_TEST_LAYOUT: project.layout ?? process.env.ARCTIC_TEST_LAYOUT ?? "" },
       // The files of a worker share its process, which loads the sources once.
       isolate: false,

@@ -39,6 +39,8 @@ function controlText({ deb }: Architecture, files: readonly string[]): string {
     Architecture: deb,
     Maintainer: release.maintainer,
     "Installed-Size": kilobytes,
+    // Node cannot start without it. As a plain dependency, `dpkg -i` would replace a working Node before it complains.
+    "Pre-Depends": "libatomic1",
     // Node needs the first two packages. wg sets the keys of kernel WireGuard; wireguard-go is for
     // kernels without WireGuard. dnsmasq-base has the resolver's program, and starts no service.
     Depends: "libc6 (>= 2.28), libstdc++6 (>= 6), busybox, dnsmasq-base, iproute2, nftables, passwd, wireguard-tools",

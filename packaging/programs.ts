@@ -7,7 +7,7 @@ import type { Runtime } from "./runtime.ts";
 /** Where the programs are installed on a host. */
 export const LIBRARY = "/usr/lib/arctic";
 const NODE = `${LIBRARY}/node`;
-const LAUNCHER = ["main.js", "launch.js"];
+const LAUNCHER = "main.js";
 
 /** The entry file of each program, relative to `LIBRARY`. */
 export const programs = {
@@ -29,10 +29,10 @@ export async function writePrograms(library: string, runtime: Runtime): Promise<
   cpSync(packageFile("cli", "dist"), join(library, "cli", "dist"), { recursive: true });
   cpSync(packageFile("cli", "bin"), join(library, "cli", "bin"), { recursive: true });
   for (const name of ["agent", "dataplane"])
-    for (const file of LAUNCHER) copyFileSync(packageFile(name, `dist/${file}`), join(library, name, "dist", file));
+    copyFileSync(packageFile(name, `dist/${LAUNCHER}`), join(library, name, "dist", LAUNCHER));
   cpSync(packageFile("agent", "dist/dashboard"), join(library, "agent", "dist", "dashboard"), { recursive: true });
   await bundle("agent", ["program.cjs"], "cjs", library, runtime);
-  const isEntry = (file: string) => /^(?!chunk-|index\.).*\.js$/.test(file) && !LAUNCHER.includes(file);
+  const isEntry = (file: string) => /^(?!chunk-|index\.).*\.js$/.test(file) && file !== LAUNCHER;
   await bundle("dataplane", readdirSync(packageFile("dataplane", "dist")).filter(isEntry), "esm", library, runtime);
   for (const file of Object.values(programs)) useOwnNode(join(library, file));
 }
@@ -49,7 +49,7 @@ async function bundle(name: string, files: string[], format: "cjs" | "esm", libr
     bundle: true,
     format,
     platform: "node",
-    target: "node22",
+    target: "node26",
     logLevel: "error",
     // Bundled CommonJS libraries call `require`, which ES modules lack. The file itself may import
     // `createRequire` already.

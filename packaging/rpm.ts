@@ -35,7 +35,7 @@ Version: ${release.version}
 Release: 1
 Summary: ${release.summary}
 License: ${release.license}
-Requires: glibc >= 2.28, libstdc++, dnsmasq, iproute, iproute-tc, nftables, shadow-utils, util-linux, wireguard-tools
+Requires: glibc >= 2.28, libatomic, libstdc++, dnsmasq, iproute, iproute-tc, nftables, shadow-utils, util-linux, wireguard-tools
 Recommends: busybox, wireguard-go
 
 %description

@@ -44,12 +44,11 @@ jobs:
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
 
       # The scripts install packages by their names in Debian 12, and the lab takes its mirror from apt, so the stage
-      # runs in a container. Network namespaces and systemd-nspawn need a privileged root. Node 20 is the oldest Node that
-      # the scripts support; they install the pinned Node themselves. Root works on a copy of the checkout, because git
-      # refuses a repository that another user owns.
+      # runs in a container. Network namespaces and systemd-nspawn need a privileged root. Root works on a copy of the
+      # checkout, because git refuses a repository that another user owns.
       - name: Run the stage on Debian 12
         env:
           STAGE: ${{ matrix.stage }}
         run: |
-          docker run --rm --init --privileged --tmpfs /run:exec,mode=755 --volume "$PWD:/checkout:ro" node:20-bookworm \
+          docker run --rm --init --privileged --tmpfs /run:exec,mode=755 --volume "$PWD:/checkout:ro" node:26-bookworm \
             sh -c 'cp -R /checkout /src && exec /src/.ci/run "$1"' sh "$STAGE"

@@ -10,6 +10,11 @@
         dest: /var/cache/arctic.deb
         mode: "0644"
 
+    # dpkg installs no dependencies.
+    - name: Install the library that Arctic's Node needs
+      ansible.builtin.apt:
+        name: libatomic1
+
     # The installation runs on by itself if the line fails meanwhile.
     - name: Install it
       ansible.builtin.command: dpkg --install --skip-same-version --force-confold /var/cache/arctic.deb

@@ -7,7 +7,7 @@ import { noticesPlugin } from "../../packaging/bundle/notices.ts";
 const NODE_OPTIONS = "--optimize-for-size --max-semi-space-size=1 --no-maglev --v8-pool-size=1";
 
 const common = {
-  target: "node22",
+  target: "node26",
   platform: "node",
   // node:sqlite has no name without its prefix.
   removeNodeProtocol: false,

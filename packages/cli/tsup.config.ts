@@ -21,7 +21,7 @@ const RARELY_USED = [
 export default defineConfig({
   entry: ["src/main.ts", "src/arctic.ts", "src/commands/**/*.ts", "src/hooks/*.ts", "src/oclif/help.ts"],
   format: "esm",
-  target: "node22",
+  target: "node26",
   platform: "node",
   // Otherwise tsup resolves Node's modules before any plugin sees them.
   removeNodeProtocol: false,

@@ -4,7 +4,7 @@ import { noticesPlugin } from "../../packaging/bundle/notices.ts";
 export default defineConfig({
   entry: ["src/index.ts", "src/schema.ts", "src/signing.ts", "src/portable.ts", "src/internal.ts"],
   format: "esm",
-  target: "node22",
+  target: "node26",
   platform: "node",
   removeNodeProtocol: false,
   // The client contains the few parts of core that it uses. Core and its libraries would add 6 MB to an installation.

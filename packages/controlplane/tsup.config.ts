@@ -3,7 +3,7 @@ import { defineConfig } from "tsup";
 export default defineConfig({
   entry: ["src/index.ts", "src/agent.ts"],
   format: "esm",
-  target: "node22",
+  target: "node26",
   dts: true,
   clean: true,
 });

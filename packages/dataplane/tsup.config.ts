@@ -8,7 +8,7 @@ const NODE_OPTIONS = "--max-semi-space-size=4";
 
 const common = {
   format: "esm",
-  target: "node22",
+  target: "node26",
   platform: "node",
   // node:sqlite has no name without its prefix.
   removeNodeProtocol: false,

@@ -1,22 +1,22 @@
 /** Writes the entry files of the bundled programs. Paths are relative to the package that is being built. */
-import { chmodSync, copyFileSync, writeFileSync } from "node:fs";
+import { chmodSync, writeFileSync } from "node:fs";
+
+const MINIMUM_NODE = 26;
 
 /**
- * The oldest Node releases that have every feature that the programs use, such as `shouldUpgradeCallback` of
- * node:http. Node 23 lacks that option.
- */
-const MINIMUM_NODE = "22.21 or 24.9";
-
-/**
- * Writes a file that checks Node's version and then loads `program`, which is in the same folder.
+ * Writes a file that checks Node's version and then loads `program`, which is in the same folder. An older Node might
+ * fail to parse the program, so the check cannot be inside it.
  * @param nodeOptions Node options for the shebang line
  */
 export function writeLauncher(path: string, name: string, program: string, nodeOptions?: string): void {
-  copyFileSync("../../packaging/bundle/launch.js", "dist/launch.js");
+  const advice = `Put Node ${MINIMUM_NODE} or newer first on PATH, or install Arctic's .deb or .rpm, which contain it.`;
   const lines = [
     nodeOptions === undefined ? "#!/usr/bin/env node" : `#!/usr/bin/env -S node ${nodeOptions}`,
-    'import { launch } from "./launch.js";',
-    `launch("${name}", "${MINIMUM_NODE}", new URL("${program}", import.meta.url));`,
+    `if (parseInt(process.versions.node, 10) < ${MINIMUM_NODE}) {`,
+    `  console.error("${name}: Node " + process.versions.node + " is too old. ${advice}");`,
+    "  process.exit(1);",
+    "}",
+    `import("./${program}");`,
   ];
   writeFileSync(path, `${lines.join("\n")}\n`);
   chmodSync(path, 0o755);

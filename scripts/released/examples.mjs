@@ -16,7 +16,7 @@ const CONFIGURATION = {
   test: {
     include: TESTS,
     experimental: { viteModuleRunner: false, nodeLoader: false },
-    execArgv: ["--conditions=arctic-source", "--disable-warning=ExperimentalWarning"],
+    execArgv: ["--conditions=arctic-source"],
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 90_000 } },

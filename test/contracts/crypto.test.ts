@@ -1,7 +1,7 @@
 import * as nodeCrypto from "node:crypto";
 import { readFileSync } from "node:fs";
 import { type Crypto, cryptoFromNode, nobleCrypto, verifySignature } from "@arctic/core";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 
 interface SignatureVector {
@@ -20,8 +20,8 @@ const providers: [string, Crypto][] = [
 ];
 
 describe.each(providers)("%s as a provider of core", (_, crypto) => {
-  it("verifies what it signed under the key that it derives", () => {
-    fc.assert(
+  it("verifies what it signed under the key that it derives", async () => {
+    await fc.assert(
       fc.property(bytes(32), message, (secretKey, text) => {
         const signature = crypto.sign(secretKey, text);
         expect(signature).toHaveLength(64);
@@ -31,8 +31,8 @@ describe.each(providers)("%s as a provider of core", (_, crypto) => {
     );
   });
 
-  it("makes the keys, signatures and hashes that noble makes, as plain bytes", () => {
-    fc.assert(
+  it("makes the keys, signatures and hashes that noble makes, as plain bytes", async () => {
+    await fc.assert(
       fc.property(bytes(32), message, (secretKey, text) => {
         for (const [mine, nobles] of [
           [crypto.publicKeyOf(secretKey), nobleCrypto.publicKeyOf(secretKey)],
@@ -47,8 +47,8 @@ describe.each(providers)("%s as a provider of core", (_, crypto) => {
     );
   });
 
-  it("refuses a signature with one bit flipped", () => {
-    fc.assert(
+  it("refuses a signature with one bit flipped", async () => {
+    await fc.assert(
       fc.property(bytes(32), message, fc.nat(511), (secretKey, text, bit) => {
         const signature = crypto.sign(secretKey, text);
         signature[bit >> 3] = (signature[bit >> 3] ?? 0) ^ (1 << (bit & 7));
@@ -58,8 +58,8 @@ describe.each(providers)("%s as a provider of core", (_, crypto) => {
     );
   });
 
-  it("answers false for keys that are not curve points, and never throws", () => {
-    fc.assert(
+  it("answers false for keys that are not curve points, and never throws", async () => {
+    await fc.assert(
       fc.property(bytes(32), message, bytes(64), (publicKey, text, signature) => {
         expect(crypto.verify(publicKey, text, signature)).toBe(false);
       }),

@@ -19,6 +19,7 @@ const packages = [
   "iproute2",
   "nftables",
   "wireguard-tools",
+  "libatomic1",
   "wireguard-go",
   "iputils-ping",
   "rpm",

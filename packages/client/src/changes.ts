@@ -37,8 +37,7 @@ export type ResourceChange<T extends keyof Resources = keyof Resources> = {
  * `synced`.
  */
 export type SyncState =
-  | { readonly type: "synced" }
-  | { readonly type: "disconnected"; readonly error: ApiError | ConnectionError };
+  { readonly type: "synced" } | { readonly type: "disconnected"; readonly error: ApiError | ConnectionError };
 
 export interface ChangesOptions<T extends keyof Resources = keyof Resources> {
   /** Defaults to all four types. Peers require the scope `peers.read`; the other types also require `access.read`. */

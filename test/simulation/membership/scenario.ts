@@ -35,7 +35,7 @@ export function shrink(history: History): History {
     return true;
   };
   for (let size = least.steps.length >> 1; size >= 1; size >>= 1)
-    for (let from = 0; from < least.steps.length; ) if (!tryOut(least.steps.toSpliced(from, size))) from += size;
+    for (let from = 0; from < least.steps.length;) if (!tryOut(least.steps.toSpliced(from, size))) from += size;
   for (const index of least.steps.keys())
     tryOut(least.steps.map((step, at) => (at === index ? { ...step, pauseMs: 1 } : step)));
   return least;

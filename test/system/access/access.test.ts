@@ -4,7 +4,7 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { SERVICE_ROUTED, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Host, makeCrossedWorld, missingForWorld, type World } from "@arctic/testkit/hosts/world.ts";
 import { forge, hold, probe, serve, talk } from "@arctic/testkit/probes/probes.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Gateways, network, PEERS, rule, startGateways } from "./gateways.ts";
 
@@ -73,9 +73,8 @@ describeUnlessMissing(await missingForWorld(), "networks and rules on real hosts
     );
     const all = ends.flatMap((pair) => PORTS.flatMap((port) => Object.keys(both(pair, null, port))));
     const outcomes: boolean[] = [];
-    for (const [round, random] of fc
-      .sample(fc.array(rules, { minLength: 1, maxLength: 3 }), { seed: 7, numRuns: 4 })
-      .entries()) {
+    const policies = await fc.sample(fc.array(rules, { minLength: 1, maxLength: 3 }), { seed: 7, numRuns: 4 });
+    for (const [round, random] of policies.entries()) {
       const wanted = all.map((text) => [text, isAllowed(random, text) ? (text.split(" ")[0] ?? "") : null] as const);
       await gateways.apply(NETWORKS, round % 2 === 0 ? random : MESH);
       await gateways.apply(NETWORKS, random, { only: ["b"] });

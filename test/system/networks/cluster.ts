@@ -27,10 +27,7 @@ export interface Cluster {
 export const PROGRAMS = ["arctic-dataplane", "arctic-agent"] as const;
 const pathOf = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
 const isBuilt = (): boolean => process.env.ARCTIC_TEST_BUILT === "1";
-const nodeOptions = (): string[] => [
-  ...(isBuilt() ? [] : ["--conditions=arctic-source"]),
-  "--disable-warning=ExperimentalWarning",
-];
+const nodeOptions = (): string[] => (isBuilt() ? [] : ["--conditions=arctic-source"]);
 const urlOf = (gateway: Gateway): string => `https://${uplinkOf(gateway)}:${AGENT_PORT}`;
 
 /**

@@ -23,8 +23,7 @@ export function baseEnvironment(): Record<string, string> {
  * programs. Without it, the sources run.
  */
 export function programArguments(name: keyof typeof SOURCES): string[] {
-  if (process.env.ARCTIC_TEST_BUILT !== "1")
-    return ["--conditions=arctic-source", "--disable-warning=ExperimentalWarning", fileURLToPath(SOURCES[name])];
+  if (process.env.ARCTIC_TEST_BUILT !== "1") return ["--conditions=arctic-source", fileURLToPath(SOURCES[name])];
   return withNodeOptions(fileURLToPath(BUILT[name]));
 }
 

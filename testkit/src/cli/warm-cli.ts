@@ -42,7 +42,6 @@ export class WarmCli {
       ...this.#wrapper,
       process.execPath,
       ...(isBuilt ? [] : ["--conditions=arctic-source"]),
-      "--disable-warning=ExperimentalWarning",
       pathOf("./warm-process.ts"),
       pathOf(`../../../packages/cli/${isBuilt ? "dist/arctic.js" : "src/arctic.ts"}`),
     ];

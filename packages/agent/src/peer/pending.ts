@@ -3,8 +3,7 @@ import type { Clock } from "../base/host/clock.ts";
 
 /** How a call to another peer ended. */
 export type CallOutcome =
-  | { readonly type: "answered"; readonly body: string }
-  | { readonly type: "failed"; readonly wasSent: boolean };
+  { readonly type: "answered"; readonly body: string } | { readonly type: "failed"; readonly wasSent: boolean };
 
 export type JoinOutcome =
   | { readonly type: "joined"; readonly peer: PeerId }

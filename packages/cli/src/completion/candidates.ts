@@ -14,8 +14,7 @@ export interface Candidate {
 
 /** The candidates for the word that is being typed. With `files` the shell offers file names. */
 export type Completions =
-  | { readonly type: "candidates"; readonly candidates: readonly Candidate[] }
-  | { readonly type: "files" };
+  { readonly type: "candidates"; readonly candidates: readonly Candidate[] } | { readonly type: "files" };
 
 /** The objects that a command line can name. */
 export interface KnownNames {

@@ -54,7 +54,7 @@ export async function readHistory(
   query: { readonly enrolled?: "true" } = {},
 ): Promise<History> {
   const changes: Change[] = [];
-  for (let cursor: string | undefined; ; ) {
+  for (let cursor: string | undefined; ;) {
     const page = await client.getHistory({ ...query, cursor, limit: cursor === undefined ? 100 : 1000 });
     changes.push(...page.changes);
     cursor = page.next_cursor;

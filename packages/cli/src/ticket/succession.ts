@@ -173,7 +173,7 @@ export async function saveSuccessor({ local, configPath, rootKey }: Succession):
 export async function outrankedCredentials(client: Client): Promise<ListedCredential[]> {
   const all = await client.allCredentials({ include_revoked: "true" });
   const chain: ListedCredential[] = [];
-  for (let next = all.find(({ is_shared }) => is_shared); next !== undefined; ) {
+  for (let next = all.find(({ is_shared }) => is_shared); next !== undefined;) {
     const { is_current, created_by } = next;
     if (is_current) return chain.filter(({ revoked_at }) => revoked_at === undefined);
     chain.unshift(next);

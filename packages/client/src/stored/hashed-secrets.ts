@@ -7,8 +7,7 @@ import { type ClientId, type Crypto, isId, mintedAt, type OperatorKey, operatorK
 
 /** How a signer has to change. The credential that ran the upgrade has a new id, and all others send their secret. */
 export type SignerChange =
-  | { readonly type: "new_id"; readonly operator: OperatorKey }
-  | { readonly type: "send_secret" };
+  { readonly type: "new_id"; readonly operator: OperatorKey } | { readonly type: "send_secret" };
 
 /** Returns the hash that 0.1 stored for a secret. Every 0.1 peer knows this hash, so it must not grant any access. */
 export function oldHashOf(secret: string): string {

@@ -1,6 +1,6 @@
 /** Compares the planner with a model that tries every connection. */
 import type { PeerId } from "@arctic/core";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { apply, changesOf, diff, effects, type State, subjectsIn, titleOf } from "../../src/index.ts";
 import { stepsOfChanges } from "../../src/plan/change-steps.ts";
@@ -58,16 +58,16 @@ function unfilteredOnlyIn(own: Lists, other: Lists): string[] {
 const stateFrom = (lists: Lists): State => ({ subjects: subjectsIn(lists) });
 const contentOf = ({ subjects }: State) => Object.fromEntries(subjects.map((one) => [titleOf(one), one.settings]));
 
-test("the change set of a difference leads to the wanted state", () => {
+test("the change set of a difference leads to the wanted state", async () => {
   const property = fc.property(change, ({ before, after }) => {
     const present = stateFrom(before);
     const steps = stepsOfChanges(present, changesOf(diff(present, stateFrom(after))));
     expect(contentOf(apply(present, steps))).toEqual(contentOf(stateFrom(after)));
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
-test("the effects list exactly the connections that open and close", () => {
+test("the effects list exactly the connections that open and close", async () => {
   const byPort = (lines: readonly string[]) =>
     lines.flatMap((line) => {
       const [ends, ports = ""] = line.split(": ");
@@ -85,5 +85,5 @@ test("the effects list exactly the connections that open and close", () => {
       [...was.filter((one) => !is.includes(one)), ...unfilteredOnlyIn(before, after)].sort(),
     );
   });
-  fc.assert(property, { seed: 1, numRuns: 500 });
+  await fc.assert(property, { seed: 1, numRuns: 500 });
 });

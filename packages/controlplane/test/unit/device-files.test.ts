@@ -9,7 +9,7 @@ import {
   type Rule,
 } from "@arctic/core/access";
 import { type Cidr, formatCidr, networkOf } from "@arctic/core/cidr";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import {
   type DeviceGateway,
@@ -88,8 +88,8 @@ describe("the routes of a file", () => {
     .tuple(addresses, fc.integer({ min: 8, max: 30 }))
     .map(([address, prefix]) => cidr(`${address}/${prefix}`));
 
-  test("are strictly wider than any network that the device may reach", () => {
-    fc.assert(
+  test("are strictly wider than any network that the device may reach", async () => {
+    await fc.assert(
       fc.property(networks, (network) => {
         const routes = fileOf({ networks: { hq: formatCidr(network) }, gateway: { hosts: ["2001:db8::1"] } }).routes;
         expect(routes.filter((route) => contains(route, network) && route.prefix < network.prefix)).toHaveLength(1);
@@ -97,8 +97,8 @@ describe("the routes of a file", () => {
     );
   });
 
-  test("never capture the endpoint, and still reach its neighbours", () => {
-    fc.assert(
+  test("never capture the endpoint, and still reach its neighbours", async () => {
+    await fc.assert(
       fc.property(networks, fc.integer({ min: 8, max: 32 }), addresses, (network, near, host) => {
         // The endpoint's address shares its leading bits with the network.
         const mask = (1n << BigInt(32 - near)) - 1n;

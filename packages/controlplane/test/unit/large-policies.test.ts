@@ -2,7 +2,7 @@ import type { PeerId } from "@arctic/core";
 import { Access, type Network, networksOfDevice, type Rule } from "@arctic/core/access";
 import { parseAddress } from "@arctic/core/cidr";
 import { decide, hostFactsOf, routeTableOf } from "@arctic/dataplane/internal/plan";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { capacityRefusal } from "../../src/checks/capacity.ts";
 import { planDevices, planFromAccess } from "../../src/host-plan/plan-from-access.ts";
@@ -42,7 +42,7 @@ test.each([
   for (const self of [HUB, peerAt(5)]) expect(bytesAt(10, self) / bytesAt(1, self)).toBeLessThan(12);
 });
 
-test("an entry and its exit carry exactly what the rules allow, and only from the entry's own networks", () => {
+test("an entry and its exit carry exactly what the rules allow, and only from the entry's own networks", async () => {
   const [a, b, c] = times(3, peerAt) as [PeerId, PeerId, PeerId];
   const devices = [laptop(1, a), laptop(2, b), laptop(3, b)];
   const lans = [lan(1, [a]), lan(2, [b]), lan(3, [b, c]), lan(4, [c], { cidr: "10.1.1.0/24", as: "10.1.4.0/24" })];
@@ -53,7 +53,7 @@ test("an entry and its exit carry exactly what the rules allow, and only from th
     maxLength: 3,
   });
   const host = hostFactsOf({ links: [] });
-  fc.assert(
+  await fc.assert(
     fc.property(rules, (given) => {
       const access = new Access([...lans, ...devices.flatMap(networksOfDevice)], given);
       const tableAt = (peer_id: PeerId) => {

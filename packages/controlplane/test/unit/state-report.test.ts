@@ -1,5 +1,5 @@
 import type { PeerId, PeerView } from "@arctic/core";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type EndState,
@@ -57,12 +57,12 @@ describe("the state of a service", () => {
 });
 
 describe("a state report", () => {
-  it("gives each service its state, and none to a later service", () => {
+  it("gives each service its state, and none to a later service", async () => {
     const state = fc.record({
       state: fc.constantFrom("active", "degraded", "inactive"),
       reason: fc.constantFrom("x", "y"),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(state, { maxLength: 300 }), (states) => {
         const report = stateReportOf(new Map(states.map((one, index) => [idOf(index), one])), []);
         expect(states.map((_, index) => stateIn(report, idOf(index)))).toEqual(states);

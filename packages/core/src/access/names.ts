@@ -31,7 +31,7 @@ export function presentNames(
   }
   // Repeat until nothing changes: a network that falls back to its first name may collide with another network's new
   // name.
-  for (let size = -1; size !== present.size; ) {
+  for (let size = -1; size !== present.size;) {
     size = present.size;
     const names = networks.map(({ name }) => present.get(name) ?? name);
     for (const [first, name] of present) if (names.indexOf(name) !== names.lastIndexOf(name)) present.delete(first);

@@ -23,7 +23,7 @@ const MOST_PARSED_KEYS = 2048;
 /**
  * A provider over Node's own `node:crypto` (OpenSSL), some ten times as fast as noble: `cryptoFromNode(await
  * import("node:crypto"))`. Core's strict rule (RFC 8032, 5.1.7, without its leniencies) runs before `verify`, so that
- * both accept the same signatures. Needs Node 22.
+ * both accept the same signatures.
  * @example
  * ```ts
  * import * as nodeCrypto from "node:crypto";

@@ -1,8 +1,6 @@
 /**
  * A strict JSON parser (RFC 8259). It trusts `JSON.parse` only if the result prints as the same text, because
- * `JSON.parse` hides duplicate keys and
- * the spelling of numbers, and in Node 24 it confuses keys with escapes: after `{"\\r":1}` it reads `{"\r\r":1}` as
- * `{"\\r":1}`.
+ * `JSON.parse` hides duplicate keys and the spelling of numbers.
  */
 
 import * as LIMITS from "../base/limits.ts";

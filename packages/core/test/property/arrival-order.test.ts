@@ -1,5 +1,5 @@
 import { by, identityOf, NOW, operatorOf, peerBody, recordOf } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { HOUR_MS, MINUTE_MS } from "../../src/base/time.ts";
 import type { SignedRecord } from "../../src/registry/record.ts";
@@ -88,8 +88,8 @@ function heldAfter(records: readonly SignedRecord[]) {
 }
 
 describe("a peer's registry", () => {
-  it("depends on the records that it received, never on their order, and matches its disk", () => {
-    fc.assert(
+  it("depends on the records that it received, never on their order, and matches its disk", async () => {
+    await fc.assert(
       fc.property(someOf(universe, 24), (records) => {
         const one = heldAfter(records);
         expect(heldAfter(records.toReversed())).toEqual(one);
@@ -98,8 +98,8 @@ describe("a peer's registry", () => {
       { numRuns: 120 },
     );
   });
-  it("is the same if all records came in one frame", () => {
-    fc.assert(
+  it("is the same if all records came in one frame", async () => {
+    await fc.assert(
       fc.property(someOf(universe, 24), (records) => {
         const { bob, link } = memberLink();
         for (let round = 0; round < 4; round += 1) link.push(...records);
@@ -108,8 +108,8 @@ describe("a peer's registry", () => {
       { numRuns: 80 },
     );
   });
-  it("is the same after a restart", () => {
-    fc.assert(
+  it("is the same after a restart", async () => {
+    await fc.assert(
       fc.property(someOf(universe, 24), (records) => {
         const bob = shown(records);
         const hashes = bob.node.registry.hashes;
@@ -124,8 +124,8 @@ describe("a peer's registry", () => {
 });
 
 describe("members and operators", () => {
-  it("follow from operators' decisions alone, whatever peers write", () => {
-    fc.assert(
+  it("follow from operators' decisions alone, whatever peers write", async () => {
+    await fc.assert(
       fc.property(someOf(decisions, 20), someOf(own, 30), (decided, written) => {
         expect(trustOf(shown([...written, ...decided, ...written]))).toEqual(trustOf(shown(decided)));
       }),

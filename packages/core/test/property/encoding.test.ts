@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { base64urlFromBytes, bytesFromBase64url } from "../../src/encoding/base64url.ts";
 import { canonicalJson } from "../../src/encoding/canonical-json.ts";
@@ -25,8 +25,8 @@ const { value } = fc.letrec<{ value: JsonValue; leaf: JsonValue }>((tie) => ({
 }));
 
 describe("canonical JSON", () => {
-  it("is read back as the original value, from text and from bytes", () => {
-    fc.assert(
+  it("is read back as the original value, from text and from bytes", async () => {
+    await fc.assert(
       fc.property(value, (any) => {
         const canonical = canonicalJson(any);
         expect(parseJson(canonical)).toEqual(any);
@@ -35,8 +35,8 @@ describe("canonical JSON", () => {
       }),
     );
   });
-  it("does not depend on the order or the spelling of the input", () => {
-    fc.assert(
+  it("does not depend on the order or the spelling of the input", async () => {
+    await fc.assert(
       fc.property(value, (any) => {
         expect(canonicalJson(parseJson(JSON.stringify(reversed(any), null, 1)))).toBe(canonicalJson(any));
       }),
@@ -45,8 +45,8 @@ describe("canonical JSON", () => {
 });
 
 describe("parsing JSON from another peer", () => {
-  it("returns the same as JSON.parse, or refuses with a SyntaxError", () => {
-    fc.assert(
+  it("returns the same as JSON.parse, or refuses with a SyntaxError", async () => {
+    await fc.assert(
       fc.property(
         fc.oneof(fc.json(), fc.string({ unit: fc.constantFrom(...'{}[]",:\\u0019-.e truefalsn') })),
         (any) => {
@@ -60,8 +60,8 @@ describe("parsing JSON from another peer", () => {
       { numRuns: 500 },
     );
   });
-  it("never throws anything else, for any bytes", () => {
-    fc.assert(
+  it("never throws anything else, for any bytes", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 64 }), (bytes) => {
         try {
           parseJson(bytes);
@@ -75,13 +75,13 @@ describe("parsing JSON from another peer", () => {
 });
 
 describe("texts that have one spelling", () => {
-  it("base64url: bytes survive a round trip, and every accepted text re-encodes to itself", () => {
-    fc.assert(
+  it("base64url: bytes survive a round trip, and every accepted text re-encodes to itself", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         expect(bytesFromBase64url(base64urlFromBytes(bytes))).toEqual(bytes);
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.string({ unit: fc.constantFrom(..."ABCZabcz019-_=+/ "), maxLength: 12 }), (any) => {
         const bytes = bytesFromBase64url(any);
         if (bytes !== undefined) expect(base64urlFromBytes(bytes)).toBe(any);
@@ -89,9 +89,9 @@ describe("texts that have one spelling", () => {
       { numRuns: 500 },
     );
   });
-  it("addresses: no two texts are one address", () => {
+  it("addresses: no two texts are one address", async () => {
     const address = fc.oneof(fc.ipV4(), fc.ipV4Extended(), fc.ipV6());
-    fc.assert(
+    await fc.assert(
       fc.property(address, address, (a, b) => {
         const left = parseAddress(a);
         const right = parseAddress(b);
@@ -101,8 +101,8 @@ describe("texts that have one spelling", () => {
       { numRuns: 500 },
     );
   });
-  it("networks: the network's own address is in it, the one before and the one after are not", () => {
-    fc.assert(
+  it("networks: the network's own address is in it, the one before and the one after are not", async () => {
+    await fc.assert(
       fc.property(fc.nat(0xffffffff), fc.integer({ min: 1, max: 32 }), (bits, prefix) => {
         const size = 2 ** (32 - prefix);
         const first = Math.floor(bits / size) * size;
@@ -118,8 +118,8 @@ describe("texts that have one spelling", () => {
       }),
     );
   });
-  it("ids: made of any bytes at any time they are canonical and contain that time", () => {
-    fc.assert(
+  it("ids: made of any bytes at any time they are canonical and contain that time", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 10, maxLength: 10 }), fc.nat(2 ** 47), (bytes, at) => {
         const id = createId("svc", { randomBytes: () => bytes }, at);
         expect(isId("svc", id)).toBe(true);

@@ -1,7 +1,7 @@
 import { crypto, identityOf, licenseOf, NOW } from "@arctic/testkit/core/fixtures.ts";
 import { RawLink } from "@arctic/testkit/core/raw-link.ts";
 import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { checkRecordProof } from "../../src/registry/record.ts";
 import { memberLink } from "../support/member-link.ts";
@@ -54,8 +54,8 @@ function expectOnlySigned(peer: TestPeer): void {
 }
 
 describe("hostile frames", () => {
-  it("from a member throw nothing and apply nothing unsigned, and the node still works", () => {
-    fc.assert(
+  it("from a member throw nothing and apply nothing unsigned, and the node still works", async () => {
+    await fc.assert(
       fc.property(frames, (texts) => {
         const { bob, link } = memberLink();
         for (const text of texts) link.sayText(text);
@@ -66,8 +66,8 @@ describe("hostile frames", () => {
       { numRuns: 150 },
     );
   });
-  it("from a stranger throw nothing, apply nothing and reveal no records", () => {
-    fc.assert(
+  it("from a stranger throw nothing, apply nothing and reveal no records", async () => {
+    await fc.assert(
       fc.property(frames, (texts) => {
         const { bob } = memberLink();
         const before = bob.node.registry.hashes;
@@ -79,8 +79,8 @@ describe("hostile frames", () => {
       { numRuns: 150 },
     );
   });
-  it("from a guest throw nothing, apply nothing and reveal no records", () => {
-    fc.assert(
+  it("from a guest throw nothing, apply nothing and reveal no records", async () => {
+    await fc.assert(
       fc.property(frames, (texts) => {
         const { bob } = memberLink();
         const before = bob.node.registry.hashes;

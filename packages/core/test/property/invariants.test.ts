@@ -5,7 +5,7 @@
 
 import { CUSTOMER, crypto, identityOf, NOW, recordOf, revocationOf, versionOf } from "@arctic/testkit/core/fixtures.ts";
 import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MINUTE_MS } from "../../src/base/time.ts";
 import { parseJson } from "../../src/encoding/parse-json.ts";
@@ -68,7 +68,7 @@ const changes: fc.Arbitrary<Input> = fc.oneof(
 );
 
 describe("a write with any id and body", () => {
-  it("is refused and changes nothing, or reaches the other member exactly as the writer holds it", () => {
+  it("is refused and changes nothing, or reaches the other member exactly as the writer holds it", async () => {
     let accepted = 0;
     let refused = 0;
     const check = (inputs: readonly Input[]) => {
@@ -87,11 +87,11 @@ describe("a write with any id and body", () => {
       expect(bob.node.registry.hashes).toEqual(alice.node.registry.hashes);
       expect(network.transcript.filter((line) => /refuses|closes/.test(line))).toEqual([]);
     };
-    fc.assert(fc.property(fc.array(changes, { minLength: 15, maxLength: 30 }), check), { numRuns: 20 });
+    await fc.assert(fc.property(fc.array(changes, { minLength: 15, maxLength: 30 }), check), { numRuns: 20 });
     expect(Math.min(accepted, refused)).toBeGreaterThan(20);
   });
 
-  it("passes verifyRecord if signRecord signed it", () => {
+  it("passes verifyRecord if signRecord signed it", async () => {
     const owner = identityOf("owner");
     const check = (id: string, body: RecordBody) => {
       const head = { kind: anything.name, id, version: versionOf(NOW), customerId: CUSTOMER };
@@ -99,7 +99,7 @@ describe("a write with any id and body", () => {
       if (signed.ok) expect(verifyRecord(crypto, parseJson(JSON.stringify(signed.value)))).toStrictEqual(signed);
       else expect(["write_refused", "record_too_large"]).toContain(signed.rejection.code);
     };
-    fc.assert(fc.property(ids, bodies, check));
+    await fc.assert(fc.property(ids, bodies, check));
   });
 
   it("is refused if its body contains itself", () => {
@@ -130,7 +130,7 @@ describe("records with bad ids that an earlier version stored", () => {
 });
 
 describe("a caller that changes", () => {
-  it("a body after its write changes neither the record nor what other members receive", () => {
+  it("a body after its write changes neither the record nor what other members receive", async () => {
     const check = (given: RecordBody) => {
       const { network, alice, bob } = clusterOf({ alice: { kinds }, bob: { kinds } });
       const body = structuredClone(given);
@@ -145,7 +145,7 @@ describe("a caller that changes", () => {
       network.advance(MINUTE_MS);
       for (const { node } of [alice, bob]) expect(JSON.stringify(node.registry.live(anything.name)[0])).toBe(written);
     };
-    fc.assert(fc.property(jsonBodies, check), { numRuns: 10 });
+    await fc.assert(fc.property(jsonBodies, check), { numRuns: 10 });
   });
 
   it("every input, step and view after their use gets the same frames and state as a careful caller", () => {
@@ -176,7 +176,7 @@ describe("a caller that changes", () => {
 });
 
 describe("a snapshot", () => {
-  it("keeps its identity until its data changes", () => {
+  it("keeps its identity until its data changes", async () => {
     const check = (inputs: readonly Input[]) => {
       const { network, alice, bob } = clusterOf({ alice: { kinds }, bob: { kinds } });
       for (const input of inputs) {
@@ -187,7 +187,7 @@ describe("a snapshot", () => {
           expect(snapshot === before[at]).toBe(JSON.stringify(snapshot) === JSON.stringify(before[at]));
       }
     };
-    fc.assert(fc.property(fc.array(changes, { minLength: 10, maxLength: 20 }), check), { numRuns: 10 });
+    await fc.assert(fc.property(fc.array(changes, { minLength: 10, maxLength: 20 }), check), { numRuns: 10 });
   });
 
   it("of the peers changes when a link ends", () => {

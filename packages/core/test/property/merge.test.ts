@@ -1,5 +1,5 @@
 import { crypto, hashed, identityOf, NOW, operatorOf, recordOf, versionOf } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { kindTable } from "../../src/kinds/kinds.ts";
 import { compareRecords, type Hashed } from "../../src/registry/merge.ts";
@@ -50,17 +50,17 @@ function hashesOf(kept: Kept) {
 const sorted = (kept: Kept) => [...kept].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, { record }]) => record);
 
 describe("merging", () => {
-  it("is commutative: the order of arrival does not matter", () => {
-    fc.assert(
-      fc.property(records, fc.infiniteStream(fc.double({ min: 0, max: 1, noNaN: true })), (all, random) => {
-        const shuffled = all.map((one) => ({ one, at: random.next().value })).sort((a, b) => a.at - b.at);
+  it("is commutative: the order of arrival does not matter", async () => {
+    await fc.assert(
+      fc.property(records, fc.iterator(fc.double({ min: 0, max: 1, noNaN: true })), (all, random) => {
+        const shuffled = all.map((one) => ({ one, at: random.next().value ?? 0 })).sort((a, b) => a.at - b.at);
         expect(sorted(merge(shuffled.map(({ one }) => one)))).toEqual(sorted(merge(all)));
       }),
       { numRuns: 60 },
     );
   });
-  it("is associative: earlier merges do not matter", () => {
-    fc.assert(
+  it("is associative: earlier merges do not matter", async () => {
+    await fc.assert(
       fc.property(records, records, records, (a, b, c) => {
         const left = merge(merge(a, b).values(), c);
         const right = merge(a, merge(b, c).values());
@@ -69,8 +69,8 @@ describe("merging", () => {
       { numRuns: 60 },
     );
   });
-  it("is idempotent: merging again changes nothing", () => {
-    fc.assert(
+  it("is idempotent: merging again changes nothing", async () => {
+    await fc.assert(
       fc.property(records, (all) => {
         const once = merge(all);
         expect(sorted(merge(once.values(), all, all))).toEqual(sorted(once));
@@ -78,8 +78,8 @@ describe("merging", () => {
       { numRuns: 60 },
     );
   });
-  it("orders any two records of one key totally, without cycles", () => {
-    fc.assert(
+  it("orders any two records of one key totally, without cycles", async () => {
+    await fc.assert(
       fc.property(three, ([a, b, c]) => {
         expect(compareRecords(a, b) + compareRecords(b, a)).toBe(0);
         if (compareRecords(a, b) > 0 && compareRecords(b, c) > 0) expect(compareRecords(a, c)).toBe(1);
@@ -88,8 +88,8 @@ describe("merging", () => {
       { numRuns: 300 },
     );
   });
-  it("never lets a live record replace a tombstone", () => {
-    fc.assert(
+  it("never lets a live record replace a tombstone", async () => {
+    await fc.assert(
       fc.property(records, (all) => {
         const kept = merge(all);
         for (const { record } of all)
@@ -101,8 +101,8 @@ describe("merging", () => {
 });
 
 describe("the digest", () => {
-  it("of two registries is equal exactly if their contents are", () => {
-    fc.assert(
+  it("of two registries is equal exactly if their contents are", async () => {
+    await fc.assert(
       fc.property(records, records, (a, b) => {
         const left = merge(a);
         const right = merge(b);
@@ -112,8 +112,8 @@ describe("the digest", () => {
       { numRuns: 60 },
     );
   });
-  it("updated step by step equals the one computed at once", () => {
-    fc.assert(
+  it("updated step by step equals the one computed at once", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(record, fc.boolean()), { maxLength: 30 }), (steps) => {
         const registry = new Registry(crypto, kindTable());
         for (const [{ record, hash }, isDropped] of steps) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type MomentContext, type MomentUse, momentReader } from "../../src/readers.ts";
 
@@ -70,7 +70,7 @@ test("without a clock and a time zone, only moments that always mean the same ar
     expect(read(text).ok).toBe(false);
 });
 
-test("no text makes a reader throw, and each result reads as itself", () => {
+test("no text makes a reader throw, and each result reads as itself", async () => {
   const piece = fc.constantFrom(
     ..."2027-03-31|T| |14:00|9|99999999|.|d|w|-|+|01:00|Z|last |in | ago|tue|now".split("|"),
   );
@@ -78,7 +78,7 @@ test("no text makes a reader throw, and each result reads as itself", () => {
     fc.string(),
     fc.array(piece, { maxLength: 6 }).map((pieces) => pieces.join("")),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...USES), text, (use, given) => {
       const read = momentReader(use, BERLIN)(given);
       if (read.ok) expect(momentReader(use, {})(read.value)).toEqual(read);

@@ -1,5 +1,5 @@
 import { identityOf } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Access, type Network } from "../../src/access.ts";
 
@@ -35,8 +35,8 @@ const network = fc.record(
   { requiredKeys: ["name", "groups", "cidr", "peer_ids", "masquerade"] },
 );
 
-it("puts the same networks into force, and finds the same by name, as a comparison of all pairs", () => {
-  fc.assert(
+it("puts the same networks into force, and finds the same by name, as a comparison of all pairs", async () => {
+  await fc.assert(
     fc.property(fc.array(network, { maxLength: 12 }), (networks) => {
       const inForce: Network[] = [];
       for (const one of networks)

@@ -1,7 +1,7 @@
 /** Tests the handshake and the merge as used by a program that has no node. */
 
 import { bytesOf, crypto, identityOf, NOW, recordOf, versionOf } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   answerHandshake,
@@ -39,7 +39,7 @@ describe("a handshake without a node", () => {
     expect(second.finish(second.welcome).ok).toBe(false);
   });
 
-  it("refuses a message with any field replaced, and does not throw", () => {
+  it("refuses a message with any field replaced, and does not throw", async () => {
     const started = startHandshake(alice);
     const answered = accepted(answerHandshake(bob, started.hello));
     const check = (field: string, value: unknown) => {
@@ -47,7 +47,7 @@ describe("a handshake without a node", () => {
       fc.pre(value !== Reflect.get(answered.welcome, field));
       expect(started.finish({ ...answered.welcome, [field]: value }).ok).toBe(false);
     };
-    fc.assert(fc.property(fc.constantFrom(...Object.keys(answered.welcome)), fc.anything(), check));
+    await fc.assert(fc.property(fc.constantFrom(...Object.keys(answered.welcome)), fc.anything(), check));
   });
 });
 
@@ -67,9 +67,9 @@ describe("a merge without a node", () => {
     fc.constant({ deleted: true as const }),
   );
 
-  it("keeps the record that a node keeps, in the opposite order of arrival", () => {
+  it("keeps the record that a node keeps, in the opposite order of arrival", async () => {
     const writes = fc.array(fc.record({ content: contents, tick: fc.nat(2) }), { minLength: 1, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(writes, (all) => {
         const { bob: receiver, link, alice: member } = memberLink({ kinds: [ranked] });
         const records = all.map(({ content, tick }) =>

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { formatAddress, type IpAddress, isIpv4Mapped, maskAddress, parseCidr } from "../../src/encoding/cidr.ts";
 import {
@@ -166,8 +166,8 @@ const DISGUISES: readonly ((text: string) => string)[] = [
 ];
 
 describe.each(CASES)("the reader of %s", (_name, read, spelled) => {
-  it("gives one value for all spellings of it", () => {
-    fc.assert(
+  it("gives one value for all spellings of it", async () => {
+    await fc.assert(
       fc.property(spelled, fc.constantFrom(...DISGUISES), ({ value, spellings }, disguise) => {
         const all = [value, ...spellings, ...spellings.map((spelling) => disguise(String(spelling)))];
         expect(all.map((given) => [given, read(given)])).toEqual(all.map((given) => [given, { ok: true, value }]));
@@ -176,9 +176,9 @@ describe.each(CASES)("the reader of %s", (_name, read, spelled) => {
     );
   });
 
-  it("refuses what is no single value, and never throws", () => {
+  it("refuses what is no single value, and never throws", async () => {
     for (const given of [undefined, null, "", [1], {}, "1".repeat(1_000_000)]) expect(read(given).ok).toBe(false);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.string({ unit: fc.constantFrom(..."0128.,:/ -[]eMxb") }),
         (text) => typeof read(text).ok === "boolean",
@@ -187,8 +187,8 @@ describe.each(CASES)("the reader of %s", (_name, read, spelled) => {
   });
 });
 
-it("a network that is read is canonical, as a signed record needs it", () => {
-  fc.assert(
+it("a network that is read is canonical, as a signed record needs it", async () => {
+  await fc.assert(
     fc.property(withPrefix(fc.oneof(ipv4, ipv6)), ({ address, prefix }) => {
       const read = readNetwork(`${formatAddress(address)}/${prefix}`);
       expect(read.ok).toBe(maskAddress(address, prefix) === address.value);
@@ -235,9 +235,9 @@ it("a list has the same items with each separator, and a problem names its item"
   expect(read("::1,x")).toMatchObject({ problem: expect.stringContaining("the item x") });
 });
 
-it("a file has the same text in each encoding and with each line end", () => {
+it("a file has the same text in each encoding and with each line end", async () => {
   const line = fc.string({ unit: fc.constantFrom(..."a :#ü東😀") }).map((text) => `a${text}`);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line, { minLength: 2 }), fc.constantFrom("\n", "\r\n", "\r"), (lines, end) => {
       const marked = `\ufeff${lines.join(end)}`;
       const utf16 = [Buffer.from(marked, "utf16le"), Buffer.from(marked, "utf16le").swap16()];

@@ -1,5 +1,5 @@
 import { TestPeer } from "@arctic/testkit/core/test-peer.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MINUTE_MS, SECOND_MS } from "../../src/base/time.ts";
 import { Network } from "../support/network.ts";
@@ -19,11 +19,11 @@ function unannounced() {
 }
 
 describe("an operator's add", () => {
-  it("of one peer by two clusters at once succeeds in one, and the other admits no peer", () => {
-    fc.assert(
-      fc.property(fc.infiniteStream(fc.nat(1000)), (order) => {
+  it("of one peer by two clusters at once succeeds in one, and the other admits no peer", async () => {
+    await fc.assert(
+      fc.property(fc.iterator(fc.nat(1000)), (order) => {
         const { network, alice: one, bob, carol: other } = worldOf({ alice: {}, bob: {}, carol: {} });
-        network.pick = (connections) => order.next().value % connections;
+        network.pick = (connections) => (order.next().value ?? 0) % connections;
         for (const peer of [one, other]) network.enqueue(peer, network.joinOf(peer, bob));
         network.advance(10 * SECOND_MS);
         const taken = [one, other].filter(({ node }) => node.peers.isMember(bob.id));
@@ -35,11 +35,11 @@ describe("an operator's add", () => {
 });
 
 describe("two lone peers that add each other at once", () => {
-  it("form one cluster afterwards, whatever the order of their frames", () => {
-    fc.assert(
-      fc.property(fc.infiniteStream(fc.nat(1000)), (order) => {
+  it("form one cluster afterwards, whatever the order of their frames", async () => {
+    await fc.assert(
+      fc.property(fc.iterator(fc.nat(1000)), (order) => {
         const { network, alice: one, bob: other } = worldOf({ alice: {}, bob: {} });
-        network.pick = (connections) => order.next().value % connections;
+        network.pick = (connections) => (order.next().value ?? 0) % connections;
         network.enqueue(one, network.joinOf(one, other));
         network.enqueue(other, network.joinOf(other, one));
         network.advance(MINUTE_MS);
@@ -55,13 +55,13 @@ describe("two lone peers that add each other at once", () => {
       { numRuns: 50 },
     );
   });
-  it("find each other again if the connection breaks at any moment", () => {
+  it("find each other again if the connection breaks at any moment", async () => {
     let added = 0;
-    fc.assert(
-      fc.property(fc.infiniteStream(fc.nat(1000)), fc.nat(24), fc.boolean(), (order, frames, areAnnounced) => {
+    await fc.assert(
+      fc.property(fc.iterator(fc.nat(1000)), fc.nat(24), fc.boolean(), (order, frames, areAnnounced) => {
         // Peers that announce no addresses know only the addresses that they dialled.
         const { network, one, other } = areAnnounced ? announced() : unannounced();
-        network.pick = (connections) => order.next().value % connections;
+        network.pick = (connections) => (order.next().value ?? 0) % connections;
         let left = frames;
         network.tap = ({ text }) => {
           left -= 1;

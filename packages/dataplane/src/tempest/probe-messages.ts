@@ -55,7 +55,7 @@ export function parseMessage(packet: Buffer): ProbeMessage | undefined {
 
 function parseOffer(packet: Buffer): ProbeMessage | undefined {
   const networks: string[] = [];
-  for (let at = 1; at < packet.length; ) {
+  for (let at = 1; at < packet.length;) {
     const code = packet.readUInt8(at);
     const prefix = code < IPV6_OFFSET ? code : code - IPV6_OFFSET;
     const bytes = Buffer.alloc(code < IPV6_OFFSET ? 4 : 16);

@@ -186,7 +186,7 @@ describe("a splice", () => {
     const server = await next();
     await once(server, "data");
     const pieces: Buffer[] = [];
-    const end = endOf(client.on("data", (piece) => pieces.push(piece)));
+    const end = endOf(client.on("data", (piece: Buffer) => pieces.push(piece)));
     // The write and the reset happen in one turn of the event loop, so the splice sees both at once.
     server.write("a part");
     server.resetAndDestroy();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/base/addresses/cidr.ts";
 import { slotNumber } from "../../src/base/addresses/client-hash.ts";
@@ -41,8 +41,8 @@ const services = fc.array(ofService, { minLength: 1, maxLength: 5 }).map((all) =
   ),
 );
 
-test("the kernel's maps and Pegasus select the same service", () => {
-  fc.assert(
+test("the kernel's maps and Pegasus select the same service", async () => {
+  await fc.assert(
     fc.property(services, ipv4, ipv4, (all, source, destination) => {
       const expected = matchRoute(all, { source, destination })?.service.mark;
       expect(lookUp(mapsOf(all), source, destination)).toBe(expected);
@@ -51,8 +51,8 @@ test("the kernel's maps and Pegasus select the same service", () => {
   );
 });
 
-test("the elements of a map never overlap, and no two maps of one kind have the same prefix lengths", () => {
-  fc.assert(
+test("the elements of a map never overlap, and no two maps of one kind have the same prefix lengths", async () => {
+  await fc.assert(
     fc.property(services, (all) => {
       const { maps } = mapsOf(all);
       const names = maps.map((map) => `${map.family} ${map.sourceLength} ${map.destinationLength}`);
@@ -65,9 +65,9 @@ test("the elements of a map never overlap, and no two maps of one kind have the 
   );
 });
 
-test("ids keep their numbers, and no two share one", () => {
+test("ids keep their numbers, and no two share one", async () => {
   const ids = fc.uniqueArray(fc.integer({ min: 0, max: 30 }), { maxLength: 20 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(ids, { maxLength: 6 }), (rounds) => {
       let held = NO_ALLOCATIONS;
       for (const round of rounds) {

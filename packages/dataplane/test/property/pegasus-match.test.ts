@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatCidr, type IpAddress, isInCidr, maskAddress, parseCidr } from "../../src/base/addresses/cidr.ts";
 import { type Packet, type RoutedService, rankRoutes } from "../../src/plan/contract/match.ts";
@@ -73,9 +73,9 @@ function naiveMatch(all: readonly RoutedService[], { source, destination }: Pack
   return winner === undefined ? undefined : `${winner.service.serviceId} ${winner.one.route_id}`;
 }
 
-test("the hash table and a literal implementation of the rules choose the same route", () => {
+test("the hash table and a literal implementation of the rules choose the same route", async () => {
   let matched = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(services, packet, (all, one) => {
       const found = matchRoute(all, one);
       matched += found === undefined ? 0 : 1;
@@ -86,8 +86,8 @@ test("the hash table and a literal implementation of the rules choose the same r
   expect(matched).toBeGreaterThan(300);
 });
 
-test("the first ranked route that covers a packet is the one that matches it", () => {
-  fc.assert(
+test("the first ranked route that covers a packet is the one that matches it", async () => {
+  await fc.assert(
     fc.property(services, packet, (all, one) => {
       const first = rankRoutes(all).find(
         ({ family: of, source, destination }) =>

@@ -2,7 +2,7 @@ import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { parseAddress } from "../../src/base/addresses/cidr.ts";
 import { createMatcher } from "../support/routes.ts";
@@ -64,7 +64,7 @@ describeUnlessMissing(await missingForWorld(), "overlapping routes in the kernel
     const plans = fc.array(fc.array(route, { minLength: 1, maxLength: 3 }), { minLength: 3, maxLength: 6 });
     let led = 0;
     let most = 0;
-    for (const routesOfAll of fc.sample(plans, { seed: 19, numRuns: ROUNDS })) {
+    for (const routesOfAll of await fc.sample(plans, { seed: 19, numRuns: ROUNDS })) {
       const made = routesOfAll.map((routes, at) => ({
         serviceId: `svc_01CX5ZZKBKACTAV9WEVGEMM${String(at).padStart(3, "0")}`,
         routes: routes.map(({ source, destination, priority }, index) => ({

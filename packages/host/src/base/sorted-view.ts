@@ -70,7 +70,7 @@ export class SortedView<T, Shown> {
   /** Returns the index of the first listed value that is not less than this value. */
   #placeOf(value: T): number {
     let from = 0;
-    for (let to = this.sorted.length; from < to; ) {
+    for (let to = this.sorted.length; from < to;) {
       const middle = (from + to) >> 1;
       if (this.#compare(this.sorted[middle] as T, value) < 0) from = middle + 1;
       else to = middle;

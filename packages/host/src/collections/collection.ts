@@ -197,7 +197,7 @@ async function* changesOf<T>(
   iterators.wakes.add(wake);
   const stop = subscribe(wake);
   try {
-    for (let last: T | undefined; !iterators.isClosed; ) {
+    for (let last: T | undefined; !iterators.isClosed;) {
       const next: T = hasChanged ? read() : (last as T);
       hasChanged = false;
       if (next === last) {

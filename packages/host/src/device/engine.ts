@@ -279,7 +279,7 @@ export class Engine {
       .list()
       .filter(({ hashes, standing, reachedBy }) => hashes === undefined && standing === "member" && reachedBy > 0);
     let isDialling = false;
-    for (let until = startedAt + REMOVAL_DELIVERY_MS; clock.elapsedMs() < until; ) {
+    for (let until = startedAt + REMOVAL_DELIVERY_MS; clock.elapsedMs() < until;) {
       const hasPassed = check.hasPassed();
       if (hasPassed && covered !== this.#sinceWrite) {
         covered = this.#sinceWrite;

@@ -15,7 +15,7 @@ export async function synced(engine: Engine, withinMs: number, begin: () => () =
   const until = clock.elapsedMs() + withinMs;
   let { node } = engine;
   let hasPassed = begin();
-  for (let repeatAt = 0; !hasPassed(); ) {
+  for (let repeatAt = 0; !hasPassed();) {
     const now = clock.elapsedMs();
     if (!(now < until)) return false;
     engine.feed({ type: now < repeatAt ? "wake" : "sync" });

@@ -1,4 +1,3 @@
-import { HostError } from "../base/host-error.ts";
 import type { Platform } from "../device/platform.ts";
 import { askSeed } from "../transport/question.ts";
 import { socketOpener } from "../transport/server-sockets.ts";
@@ -9,15 +8,7 @@ import { serverCrypto } from "./server-crypto.ts";
 /** Node, Bun and Deno: SQLite files, and a WebSocket server. A node loads only the parts that it uses. */
 export const serverPlatform: Platform<number | ListenOptions> = {
   crypto: serverCrypto,
-  openBackend: async (name) => {
-    const isNode = !("Bun" in globalThis || "Deno" in globalThis);
-    if (isNode && process.getBuiltinModule?.("node:sqlite") === undefined)
-      throw new HostError(
-        "option_invalid",
-        `store: a file needs Node 22.13 or later, and this is ${process.version}. Upgrade Node, or pass a Backend`,
-      );
-    return (await import("../store/sqlite.ts")).sqliteBackend(name);
-  },
+  openBackend: async (name) => (await import("../store/sqlite.ts")).sqliteBackend(name),
   connect: async (address, cluster, isSearch) => connectWebSocket(address, cluster, isSearch, await socketOpener()),
   ask: askSeed,
   async lookUp(name) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type ItemChange, stampAfter, winnerOf } from "../../src/collections/change.ts";
 
@@ -27,9 +27,9 @@ describe("the winner among changes", () => {
     expect(winnerOf([first, second, slow])).toBe(slow);
   });
 
-  it("never is one that any other change has known, whichever of them are left", () => {
+  it("never is one that any other change has known, whichever of them are left", async () => {
     const step = fc.record({ now: fc.integer({ min: 0, max: 20 }), knows: fc.array(fc.nat(), { maxLength: 2 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
         const pastByChange = new Map<ItemChange, readonly ItemChange[]>();
         for (const [index, { now, knows }] of steps.entries()) {

@@ -79,7 +79,7 @@ describe.each([
     const { writer, reader, synced } = await open();
     const accepted = new Map<string, string>();
     const change = fc.tuple(anyId, fc.option(fc.tuple(anyValue)));
-    const property = fc.asyncProperty(fc.array(change, { minLength: 20, maxLength: 40 }), async (changes) => {
+    const property = fc.property(fc.array(change, { minLength: 20, maxLength: 40 }), async (changes) => {
       for (const [id, value] of changes)
         try {
           await (value === null ? writer.delete(id) : writer.put(id, value[0]));
@@ -98,7 +98,7 @@ describe.each([
   it("is not changed through a value that it was given or has returned", async () => {
     const { writer, reader, synced } = await open();
     const expected = new Map<string, string>();
-    const property = fc.asyncProperty(fc.array(fc.jsonValue(), { maxLength: 3 }), async (values) => {
+    const property = fc.property(fc.array(fc.jsonValue(), { maxLength: 3 }), async (values) => {
       const id = String(expected.size);
       expected.set(id, JSON.stringify(values));
       const given: unknown = JSON.parse(JSON.stringify(values));

@@ -102,7 +102,7 @@ export class Observer<Site extends string> {
 
   #startReader(site: Site): Call {
     const { folder } = this.#world;
-    const node = [process.execPath, "--conditions=arctic-source", "--disable-warning=ExperimentalWarning"];
+    const node = [process.execPath, "--conditions=arctic-source"];
     const paths = [`${folder}/${this.#founder}.json`, `${folder}/${site}-agent`];
     return callsTo(this.#world.start(site, ...node, pathOf("./reader.ts"), ...paths));
   }

@@ -38,5 +38,5 @@ export function createFileReserve(path: string, randomBytes: (length: number) =>
 
 /** Writes all bytes. An almost full disk may accept only part of a write. */
 function writeWhole(descriptor: number, bytes: Uint8Array): void {
-  for (let at = 0; at < bytes.length; ) at += writeSync(descriptor, bytes, at);
+  for (let at = 0; at < bytes.length;) at += writeSync(descriptor, bytes, at);
 }

@@ -1,7 +1,7 @@
 /** Two gateways claim a device's session on virtual time. The reference is the gateway to which the device really sends. */
 import type { JsonObject, PeerId } from "@arctic/core";
 import { SessionClaims } from "@arctic/core/access";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { HeardDevices } from "../../../src/gateway/failover/heard-devices.ts";
 
@@ -69,9 +69,9 @@ function holdersSeen(stayTicks: readonly number[], gossipTicks: number, pollOffs
   return seen;
 }
 
-test("a session moves exactly once for each move of its device, even if the device returns within seconds", () => {
+test("a session moves exactly once for each move of its device, even if the device returns within seconds", async () => {
   const stays = fc.array(fc.integer({ min: 40, max: 150 }), { minLength: 2, maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(stays, fc.integer({ min: 1, max: 5 }), fc.nat(9), (stayTicks, gossipTicks, pollOffset) => {
       const dialled = stayTicks.map((_, stay) => (stay % 2 === 0 ? FIRST : SECOND));
       expect(holdersSeen(stayTicks, gossipTicks, pollOffset)).toEqual([dialled, dialled]);

@@ -5,7 +5,7 @@ import { DatabaseSync } from "node:sqlite";
 import type { PeerId } from "@arctic/core";
 import { createMovedClock } from "@arctic/testkit/doubles/moved-clock.ts";
 import { silentLog } from "@arctic/testkit/doubles/silent-log.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, describe, expect, it } from "vitest";
 import type { Reading } from "../../../src/monitoring/link-history/batcher.ts";
 import { LinkRecorder } from "../../../src/monitoring/link-history/link-recorder.ts";
@@ -85,7 +85,7 @@ function survivorsOf(ticks: Tick[], stored: { up_seconds: number; down_seconds: 
 }
 
 describe("the link history", () => {
-  it("agrees with a list of all readings, whatever interrupts the recording", () => {
+  it("agrees with a list of all readings, whatever interrupts the recording", async () => {
     const phase = fc.record({
       before: fc.constantFrom("nothing", "nothing", "stopped", "killed", "stalled", "clock_set", "counters_reset"),
       isDown: fc.boolean(),
@@ -149,7 +149,7 @@ describe("the link history", () => {
         expect(point.rtt_ms === undefined).toBe(within.every((tick) => tick.isDown));
       }
     });
-    fc.assert(property, { numRuns: 30 });
+    await fc.assert(property, { numRuns: 30 });
   });
 
   it("says whether the start and the end of an outage are known", () => {

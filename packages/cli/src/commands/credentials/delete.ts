@@ -126,7 +126,7 @@ export default class CredentialsDelete extends PolicyCommand {
     // List the credentials again after each revocation, because a credential can create others until it is revoked.
     const revoked: ClientId[] = [];
     let below: Credential[] = [];
-    for (let next: ClientId | undefined = client_id; next !== undefined; ) {
+    for (let next: ClientId | undefined = client_id; next !== undefined;) {
       await revokeAfter(revoked, client, next, flags, keeps);
       revoked.push(next);
       below = createdBy(client_id, await client.allCredentials({ include_revoked: "true" }));

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { createDeviceKeys } from "@arctic/client/internal";
 import { type Office, startOffice } from "@arctic/testkit/cli/office.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 
 let office: Office;
@@ -41,7 +41,7 @@ const configurations = fc.record({
 
 test("one apply takes a random configuration to another, and a device with the same key keeps its address", async () => {
   let keys = [0, 1, 2, 3].map(() => createDeviceKeys().public_key);
-  for (const { names, subnets, keySlots, deviceCount, ...drawn } of fc.sample(configurations, {
+  for (const { names, subnets, keySlots, deviceCount, ...drawn } of await fc.sample(configurations, {
     seed: 72,
     numRuns: 25,
   })) {

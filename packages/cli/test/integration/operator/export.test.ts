@@ -1,5 +1,5 @@
 import { writeFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { type Company, startCompany } from "../../support/company.ts";
 
@@ -59,7 +59,10 @@ test("an export, applied to other hosts, gives the same configuration, except fo
   ])
     await source.admin.ok(line);
   let rules = 0;
-  for (const commands of fc.sample(fc.array(command, { minLength: 12, maxLength: 12 }), { seed: 4, numRuns: 4 })) {
+  for (const commands of await fc.sample(fc.array(command, { minLength: 12, maxLength: 12 }), {
+    seed: 4,
+    numRuns: 4,
+  })) {
     // Some commands are refused, such as a second network with the same addresses.
     for (const words of commands) if (!(await isRepeated(words))) await source.admin.run(words);
     const { stdout, stderr } = await source.admin.run("compose export");

@@ -10,7 +10,7 @@ import {
   stepText,
 } from "@arctic/controlplane";
 import { peerId, samplePeer } from "@arctic/testkit/cli/samples.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { legaciesIn, replacementPlan } from "../../../src/history/replacement-plan.ts";
 
@@ -34,9 +34,9 @@ const change = (type: string, subject_id: string, before?: Settings, after?: Set
   }) as Change;
 const texts = ({ steps }: Plan, peers: readonly Peer[]) => steps.map((step) => stepText(step, peers).split(":")[0]);
 
-test("a rollback to any point of any history gives the services of that point", () => {
+test("a rollback to any point of any history gives the services of that point", async () => {
   const edit = fc.record({ name: fc.constantFrom("a", "b", "c"), limit: fc.option(fc.nat(2)) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(edit, { minLength: 1, maxLength: 20 }), fc.nat(), (edits, point) => {
       const byId = new Map<string, Settings>();
       const sorted = () => [...byId.values()].map((one) => JSON.stringify(one)).sort();
@@ -122,8 +122,8 @@ test("a replacement that is run again makes only the missing steps, and approves
   expect(plan.steps[0]?.wanted?.peer_ids).toEqual([heir.id, beta.id]);
 });
 
-test("a rollback never undoes a part of a command, also if two commands ran at once", () => {
-  fc.assert(
+test("a rollback never undoes a part of a command, also if two commands ran at once", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(4), { minLength: 1 }), fc.nat(), (commands, pick) => {
       const changes = commands.map(
         (id, at) => ({ id: `step ${at}`, batch: { id: `${id}`, command: "apply" } }) as Change,

@@ -113,7 +113,7 @@ export class Dots {
 
 function countBelow(sorted: readonly number[], limit: number): number {
   let from = 0;
-  for (let to = sorted.length; from < to; ) {
+  for (let to = sorted.length; from < to;) {
     const middle = (from + to) >> 1;
     if ((sorted[middle] as number) < limit) from = middle + 1;
     else to = middle;

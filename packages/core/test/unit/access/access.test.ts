@@ -1,5 +1,5 @@
 import { identityOf, serviceBody } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   Access,
@@ -107,12 +107,12 @@ it("the connections of a pair of networks join the ports of all its rules", () =
   ]);
 });
 
-it("a network without its holes has exactly the other addresses", () => {
+it("a network without its holes has exactly the other addresses", async () => {
   const address = fc.bigInt(0n, 255n).map((value): IpAddress => ({ family: 4, value }));
   const cidr = fc
     .tuple(address, fc.integer({ min: 24, max: 32 }))
     .map(([one, prefix]): Cidr => ({ family: 4, prefix, network: maskAddress(one, prefix) }));
-  fc.assert(
+  await fc.assert(
     fc.property(cidr, fc.array(cidr), address, (whole, holes, one) => {
       const isLeft = isInCidr(whole, one) && !holes.some((hole) => isInCidr(hole, one));
       expect(without(whole, holes).filter((part) => isInCidr(part, one))).toHaveLength(isLeft ? 1 : 0);

@@ -1,5 +1,5 @@
 import { by } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   Access,
@@ -49,7 +49,7 @@ const allows = (access: Access, source: string, destination: string): boolean =>
   access.check({ source: at(source), destination: at(destination), protocol: 6, port: 80 }).rules.length > 0;
 
 describe("a rule with exceptions", () => {
-  it("allows what it would allow without them, unless an exception has the client or the server", () => {
+  it("allows what it would allow without them, unless an exception has the client or the server", async () => {
     const hosts = ["10.1.0.76", "10.1.0.77", "10.1.0.200", "10.2.0.5", "10.3.0.5", "10.213.0.1", "10.213.0.2"];
     const addresses = [...hosts, "fd01::76", "fd01::77", "fd02::5", "8.8.8.8", "8.8.8.9"];
     const names = ["all", "hq", "hq6", "branches", "south", "staff", "guests", "anna", "accounting", "internet"];
@@ -58,7 +58,7 @@ describe("a rule with exceptions", () => {
     const plain = accessOf();
     const has = (selector: string, address: string) =>
       [parseCidr(selector) ?? plain.select(selector).addresses].flat().some((part) => isInCidr(part, at(address)));
-    fc.assert(
+    await fc.assert(
       fc.property(list(), list(), list("10.0.0.0/15", "8.8.8.8/32"), (from, to, except) => {
         const whole = accessOf({ name: "r", from, to });
         const access = accessOf({ name: "r", from, to, except });

@@ -1,6 +1,6 @@
 import { createCipheriv, createPrivateKey, createPublicKey, diffieHellman, hkdfSync } from "node:crypto";
 import { by, operatorOf } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type KeyTransfer,
@@ -73,10 +73,10 @@ describe("claims of sessions", () => {
       [...bodies].map(([owner, body]) => ({ id: owner, owner, body })),
     );
 
-  it("lead to the gateway that last heard each device, whichever gateways are down meanwhile", () => {
+  it("lead to the gateway that last heard each device, whichever gateways are down meanwhile", async () => {
     const devices = [0, 1, 2].map(deviceAt);
     const step = fc.record({ gateway: fc.constantFrom(...gateways), heard: fc.subarray(devices) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), (steps) => {
         const bodies = new Map<PeerId, JsonObject>();
         const expected = new Map(devices.map((device) => [device, device.peer_id]));

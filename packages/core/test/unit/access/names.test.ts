@@ -1,5 +1,5 @@
 import { by } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Policy, type Subject, signPolicy } from "../../../src/access.ts";
 import type { LiveRecord } from "../../../src/registry/record.ts";
@@ -27,14 +27,14 @@ const waysIn = ({ access }: Policy) =>
     .connections()
     .map((way) => [way.from, way.to].map((name) => access.select(name).networks[0]?.cidr).join(" → "));
 
-it("keeps all traffic through renames, a reused name and a later change of the rule, whichever records have arrived", () => {
+it("keeps all traffic through renames, a reused name and a later change of the rule, whichever records have arrived", async () => {
   const later = [
     sign("name:hq", { names: ["office"] }),
     sign("rule:web", { from: ["lab"], to: ["hq"], ports: ["tcp/443"] }, { office: "hq" }),
     sign("name:lab", { names: ["hq"] }),
     sign("name:hq", { names: ["office", "lab"] }),
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.shuffledSubarray(later), (arrived) => {
       const policy = policyOf([...arrived, ...base]);
       expect(waysIn(policy)).toEqual(["10.2.0.0/24 → 10.1.0.0/24"]);

@@ -1,6 +1,6 @@
 import { by, operatorOf } from "@arctic/testkit/core/fixtures.ts";
 import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Policy, type Subject, signNoProxy, signPolicy } from "../../../src/access.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../src/base/time.ts";
@@ -44,7 +44,7 @@ describe("policy records", () => {
     expect(portsAt(bob)).toEqual(["tcp/3"]);
   });
 
-  it("take the proxy from one record of a rule only, whichever records have arrived and in whatever order", () => {
+  it("take the proxy from one record of a rule only, whichever records have arrived and in whatever order", async () => {
     const { network, alice } = cluster();
     const edit = fc.record({ byAnn: fc.boolean(), at: fc.nat(3), kind: fc.constantFrom("delete", "proxy", "direct") });
     const edits = fc.uniqueArray(edit, { selector: ({ byAnn, at }) => `${byAnn} ${at}`, minLength: 2 });
@@ -61,7 +61,7 @@ describe("policy records", () => {
       const [rule] = new Policy({ registry, cluster: alice.node.cluster }).rules;
       return rule === undefined ? "none" : `${rule.ports} ${rule.proxy}`;
     };
-    fc.assert(
+    await fc.assert(
       fc.property(arrivals, ({ some, records }) => {
         expect(ruleFrom(some)).not.toBe("tcp/80 false");
         expect(["none", "tcp/80 undefined", "tcp/23 false"]).toContain(ruleFrom(records));

@@ -1,5 +1,5 @@
 import { by } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { faultsOfRule, keyTarget, Policy, removalSubject, type Subject, signPolicy } from "../../../src/access.ts";
 import { parseAddress } from "../../../src/encoding/cidr.ts";
@@ -132,7 +132,7 @@ describe("an enrolled device", () => {
   });
 });
 
-it("no gateway gains more than the delegation gives, whatever it publishes", () => {
+it("no gateway gains more than the delegation gives, whatever it publishes", async () => {
   const devices = fc.record({
     label: fc.constantFrom("laptop", "boss", "admins", "x"),
     public_key: fc.integer({ min: 1, max: 9 }).map(keyOf),
@@ -153,7 +153,7 @@ it("no gateway gains more than the delegation gives, whatever it publishes", () 
     { selector: ({ id, owner }) => `${id} ${owner}`, maxLength: 4 },
   );
   const signedNetworks = policyWith([]).access.networks;
-  fc.assert(
+  await fc.assert(
     fc.property(records, fc.boolean(), (all, isBenBlocked) => {
       const blocks = isBenBlocked ? { [`block:${BEN}`]: {} } : {};
       const policy = policyWith(all, blocks);

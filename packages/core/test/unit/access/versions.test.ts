@@ -1,6 +1,6 @@
 import { by } from "@arctic/testkit/core/fixtures.ts";
 import type { TestPeer } from "@arctic/testkit/core/test-peer.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   keyTarget,
@@ -108,10 +108,10 @@ describe("a deletion", () => {
     expect(keysIn(heal())).toEqual([]);
   });
 
-  it("agrees with a model in which every write remembers all that its site had seen", () => {
+  it("agrees with a model in which every write remembers all that its site had seen", async () => {
     const step = fc.tuple(fc.constantFrom("edit", "edit", "delete", "heal"), fc.constantFrom("hq", "branch"));
     const world = sites();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 12 }), fc.constantFrom(-MINUTE_MS, MINUTE_MS), (steps, skewMs) => {
         world.hq.records = [];
         world.branch.records = [];
@@ -259,10 +259,10 @@ describe("a revoked key", () => {
   });
 });
 
-it("records of 0.4 alone give the result of 0.4: the latest record of each subject", () => {
+it("records of 0.4 alone give the result of 0.4: the latest record of each subject", async () => {
   const { hq, laptop, policyFrom } = sites();
   const step = fc.tuple(fc.constantFrom("x", "y"), fc.nat(2));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
       hq.records = [];
       for (const [name, key] of steps)

@@ -106,7 +106,7 @@ describe("a peer that runs late", () => {
   function endsAfterMs(lateMs: number): number {
     const { bob, link } = memberLink();
     const startedAt = link.now;
-    for (let now = startedAt; now < startedAt + 60 * SECOND_MS; ) {
+    for (let now = startedAt; now < startedAt + 60 * SECOND_MS;) {
       now = Math.max(now + 1, bob.node.wakeAt + lateMs);
       const { effects } = bob.handle({ type: "wake" }, now);
       if (effects.some((effect) => effect.type === "close")) return now - startedAt;

@@ -1,5 +1,5 @@
 import { admissionOf, licenseOf, NOW, operatorOf } from "@arctic/testkit/core/fixtures.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { DAY_MS, rfc3339FromMs } from "../../../src/base/time.ts";
 import { base64urlFromBytes } from "../../../src/encoding/base64url.ts";
@@ -33,11 +33,11 @@ it("every member obeys the operator of a license that a later renewal has missed
   }
 });
 
-it("the kept licenses do not depend on the order of their arrival", () => {
+it("the kept licenses do not depend on the order of their arrival", async () => {
   const first = renewal(ORIGINAL, 1, FIRST);
   const others = [ORIGINAL, first, renewal(first, 3, OPERATORS[2] ?? FIRST), renewal(ORIGINAL, 2, FIRST)];
   const current = renewal(ORIGINAL, 4, SECOND);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.shuffledSubarray(others, { minLength: others.length }), (order) => {
       let kept: License[] = [];
       for (const one of order) kept = keptBeside(current, [...kept, one]);

@@ -290,7 +290,7 @@ export function segmentReader(
   let offset = 0;
   let missing = 0;
   return (chunk) => {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (missing > 0) {
         const bytes = at === 0 && missing >= chunk.length ? chunk : chunk.subarray(at, at + missing);
         at += bytes.length;

@@ -104,13 +104,9 @@ export function handshake(
 
 /**
  * A dial offers key shares for the groups with a star. Node's default adds a key share for P-384, which no peer
- * chooses, and which costs more than the rest of the dial. OpenSSL knows this form of the list, and the post-quantum
- * group, from 3.5 on.
+ * chooses, and which costs more than the rest of the dial.
  */
-const GROUPS =
-  process.versions.openssl.localeCompare("3.5", "en", { numeric: true }) >= 0
-    ? { ecdhCurve: "*X25519MLKEM768/*X25519:P-256:P-384" }
-    : {};
+const GROUPS = { ecdhCurve: "*X25519MLKEM768/*X25519:P-256:P-384" };
 
 const contextByIdentity = new WeakMap<TlsIdentity, SecureContext>();
 

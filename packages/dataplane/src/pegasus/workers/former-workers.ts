@@ -101,7 +101,7 @@ export class FormerWorkers {
     }
     this.#sockets.add(socket);
     const read = createLineReader((line) => this.#receive(socket, line));
-    socket.on("data", (chunk) => {
+    socket.on("data", (chunk: Buffer) => {
       try {
         read(chunk);
       } catch {

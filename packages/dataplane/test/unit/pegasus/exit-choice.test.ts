@@ -78,7 +78,7 @@ test("an exit that stops answering counts as down at once, and is used again whe
   watch.watch(new Set(["peer"]));
   watch.stop();
   const pass = (ms: number, isAnswering: boolean) => {
-    for (const until = now + ms; now < until; ) {
+    for (const until = now + ms; now < until;) {
       now += 100;
       if (isAnswering) receivedAt = now;
       watch.tick();

@@ -144,7 +144,7 @@ const genericHeader = (command: number): Buffer => Buffer.from([command, 1, 0, 0
 /** Parses the messages of one datagram. */
 export function messagesFrom(datagram: Buffer): NetlinkMessage[] {
   const messages: NetlinkMessage[] = [];
-  for (let at = 0; at + HEADER_BYTES <= datagram.length; ) {
+  for (let at = 0; at + HEADER_BYTES <= datagram.length;) {
     const length = datagram.readUInt32LE(at);
     if (length < HEADER_BYTES || at + length > datagram.length) break;
     messages.push({ type: datagram.readUInt16LE(at + 4), body: datagram.subarray(at + HEADER_BYTES, at + length) });
@@ -156,7 +156,7 @@ export function messagesFrom(datagram: Buffer): NetlinkMessage[] {
 /** Parses a sequence of attributes. Nested attributes remain encoded. */
 export function attributesFrom(bytes: Buffer): NetlinkAttribute[] {
   const attributes: NetlinkAttribute[] = [];
-  for (let at = 0; at + 4 <= bytes.length; ) {
+  for (let at = 0; at + 4 <= bytes.length;) {
     const length = bytes.readUInt16LE(at);
     if (length < 4 || at + length > bytes.length) break;
     attributes.push({ type: bytes.readUInt16LE(at + 2) & TYPE_MASK, value: bytes.subarray(at + 4, at + length) });
@@ -169,7 +169,7 @@ export function attributesFrom(bytes: Buffer): NetlinkAttribute[] {
 export function valueAt(bytes: Buffer, ...path: readonly number[]): Buffer {
   let at = 0;
   let end = bytes.length;
-  for (let depth = 0; depth < path.length; ) {
+  for (let depth = 0; depth < path.length;) {
     const length = at + 4 <= end ? bytes.readUInt16LE(at) : 0;
     if (length < 4 || at + length > end) return Buffer.alloc(0);
     if ((bytes.readUInt16LE(at + 2) & TYPE_MASK) === path[depth]) {

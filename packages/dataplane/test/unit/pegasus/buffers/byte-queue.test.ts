@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { buffers, keep } from "../../../../src/pegasus/buffers/buffer-pool.ts";
 import { ByteQueue } from "../../../../src/pegasus/buffers/byte-queue.ts";
@@ -8,7 +8,7 @@ import { createPair, filled } from "../mux/pair.ts";
 const pinnedBytes = ({ pieces }: ByteQueue): number =>
   [...new Set(pieces.map(({ bytes }) => bytes.buffer))].reduce((sum, { byteLength }) => sum + byteLength, 0);
 
-test("the queue returns the stream unchanged, gives each piece back once, and counts all memory that it keeps alive", () => {
+test("the queue returns the stream unchanged, gives each piece back once, and counts all memory that it keeps alive", async () => {
   const size = fc.oneof(fc.integer({ min: 1, max: 300 }), fc.integer({ min: 1, max: 100_000 }));
   const step = fc.tuple(fc.constantFrom("pooled", "foreign", "shift"), size);
   const property = fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
@@ -41,7 +41,7 @@ test("the queue returns the stream unchanged, gives each piece back once, and co
     expect(Buffer.concat(read).equals(Buffer.concat(written))).toBe(true);
     expect([lent, queue.heldBytes]).toEqual([0, 0]);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.each([1, 16, 3000, 4097, 16_385])("waiting writes of %i bytes hold about twice their length at most", (length) => {

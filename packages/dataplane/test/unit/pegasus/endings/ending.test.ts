@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test, vi } from "vitest";
 import type { End } from "../../../../src/pegasus/frames/frame.ts";
 import { Ending, type Outcome, UNHEEDED_BYTES } from "../../../../src/pegasus/splice/ending.ts";
@@ -193,7 +193,7 @@ const FAR = {
   "closes, and the reset overtakes the data": ["far reset", "data", "flow fin"],
 } as const;
 
-test("in any order of events, no byte for a living endpoint is lost, and a cut stream never looks complete", () => {
+test("in any order of events, no byte for a living endpoint is lost, and a cut stream never looks complete", async () => {
   const kinds = <T extends object>(table: T) => fc.constantFrom(...(Object.keys(table) as (keyof T)[]));
   const turns = fc.array(fc.constantFrom("near", "far", "write", "send", "acknowledge", "wait"), { maxLength: 20 });
   const property = fc.property(kinds(NEAR), kinds(FAR), turns, (near, far, order) => {
@@ -231,5 +231,5 @@ test("in any order of events, no byte for a living endpoint is lost, and a cut s
     if (near.startsWith("closes")) expect(calls).not.toContain("pass reset");
     if (isReset(near) && far === "stays open") expect(calls).toContain("announce reset");
   });
-  fc.assert(property, { numRuns: 5000 });
+  await fc.assert(property, { numRuns: 5000 });
 });

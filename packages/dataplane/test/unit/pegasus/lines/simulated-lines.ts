@@ -37,7 +37,7 @@ export function drive(flow: Flow, bytes: number, nowMs: () => number) {
     flow.consume(unread);
   }
   const send = () => {
-    for (let hasRoom = true; hasRoom && sent < bytes; ) {
+    for (let hasRoom = true; hasRoom && sent < bytes;) {
       const piece = patternAt(sent, Math.min(bytes - sent, flow.readBytes ?? 0));
       sent += piece.length;
       hasRoom = flow.write(piece);
