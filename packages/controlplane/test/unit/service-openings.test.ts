@@ -86,7 +86,9 @@ test("deleting a network lists what a service then opens", () => {
     services: [service()],
     named: named(networks),
   }));
-  const opens = ["office (10.1.0.0/24) → lab (10.9.1.0/24): all ports, by the service wide"];
+  const opens = ["office (10.1.0.0/24)", "any unnamed address"].map(
+    (source) => `${source} → lab (10.9.1.0/24): all ports, by the service wide`,
+  );
   expect(serviceDifference(before as never, after as never)).toEqual({ opens, closes: [] });
   expect(serviceDifference(after as never, before as never)).toEqual({ opens: [], closes: opens });
 });
