@@ -9,11 +9,14 @@ import { withTestFolder } from "./support/test-folder.mjs";
  * `npm run compare`: joins sites through plain routers and through Arctic, on many kinds of gateways, and compares the
  * results. With `failures` as the first argument, it compares how applications experience failures. With `reports`, it
  * compares Arctic's reports with seeded faults. With `sockets`, it compares how connections open and end. With
- * `imports`, it compares imported WireGuard servers with their originals.
+ * `imports`, it compares imported WireGuard servers with their originals. With `layouts`, it checks that every machine
+ * of the sites that people have is served alike.
  */
 await main(async () => {
   const words = process.argv.slice(2);
-  const folder = ["failures", "imports", "reports", "sockets"].includes(words[0]) ? words.shift() : "gateway";
+  const folder = ["failures", "imports", "layouts", "reports", "sockets"].includes(words[0])
+    ? words.shift()
+    : "gateway";
   await setup({ debian: process.getuid?.() === 0 ? packagesOf(folder, words) : [] });
   delete process.env.ARCTIC_RELEASE_CHECKOUT;
   const takesRelease = ["failures", "sockets"].includes(folder) && words.includes("--from");

@@ -1,7 +1,7 @@
 import { mkdir } from "node:fs/promises";
-import { fileURLToPath } from "node:url";
 import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
+import { PROBE_SERVER } from "@arctic/testkit/probes/probes.ts";
 import { ALL_CONFIGURATIONS, type Configuration, type ConfigurationName } from "./configurations.ts";
 
 /**
@@ -32,7 +32,6 @@ export const UNREACHABLE = ["10.71.3.99", "fd71:3::99"] as const;
  * error takes the default route.
  */
 const BRIDGED_TWIN = "10.71.3.240";
-const SERVER = fileURLToPath(new URL("./server.py", import.meta.url));
 
 export const shell = (sites: Sites, place: Place, script: string): Promise<string> =>
   sites.inside(place, "sh", "-ec", script);
@@ -153,7 +152,7 @@ async function startServers(sites: Sites): Promise<void> {
       .waitFor(/starting FTP/),
     sites.start("server", "dnsmasq", ...dnsmasq, `--tftp-root=${sites.folder}`).waitFor(/TFTP root/),
     ...(["server", "guest", "client"] as const).map((place) =>
-      sites.start(place, ...PYTHON, SERVER).waitFor(/listening/),
+      sites.start(place, ...PYTHON, PROBE_SERVER).waitFor(/listening/),
     ),
   ]);
 }

@@ -2,13 +2,18 @@
  * Runs a server with plain WireGuard, imports its file, follows the printed advice, and compares. What worked before
  * must work afterwards, with the same source address, unless the import has said beforehand that it stops.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
+import { PUBLISHED_PORT } from "@arctic/testkit/layouts/layouts.ts";
+import { forwardPort } from "@arctic/testkit/layouts/wiring.ts";
 import { eventually, must } from "../manual/support/commands.ts";
 import { makeSites, type Sites } from "../manual/support/sites.ts";
 import { BEHIND_PHONE, SERVER_IPV6, type Server } from "./servers.ts";
 
 const WEB = "198.51.100.10";
-const PORT = 7000;
+const SERVER = "north";
+const PORT = 9000;
+const NAT_MEMORY_S = 4;
 const FORWARDED_PORT = 8443;
 const SETTLE_LIMIT_MS = 40_000;
 const TELLER = `require("net").createServer((s) => s.on("error", () => {}).end(s.remoteAddress)).listen(${PORT}, () => console.log("ready"))`;
@@ -21,7 +26,8 @@ interface Probe {
   readonly mayStop?: { readonly words: string; readonly outcomes: readonly string[] };
 }
 
-function probesOf({ host, address, clients, isFullTunnel, isDualStack, hasRouter }: Server): Probe[] {
+function probesOf({ site, address, clients, isFullTunnel, isDualStack, hasRouter }: Server): Probe[] {
+  const { layout, machines, container, lan } = site;
   const [laptop = "", phone = ""] = clients.map((client) => client.address);
   const tcp = (machine: string, to: string, port = PORT): Probe => ({
     name: `tcp from ${machine} to ${to}:${port}`,
@@ -36,12 +42,14 @@ function probesOf({ host, address, clients, isFullTunnel, isDualStack, hasRouter
   return [
     ...both("laptop", phone),
     ...both("laptop", address),
-    ...both(host.machine, laptop),
+    ...both(SERVER, laptop),
+    ...(container ? [...both(container.name, laptop), tcp("laptop", address, PUBLISHED_PORT)] : []),
     { name: "the server's resolver", machine: "laptop", line: `dig +short +tries=1 +time=2 @${address} wiki.example` },
-    ...(host.lanHost ? [...both("laptop", host.lanHost), ...both("client", laptop)] : []),
-    ...(hasRouter ? [...both("laptop", BEHIND_PHONE.address), tcp(host.machine, BEHIND_PHONE.address)] : []),
+    ...machines.filter((one) => one.address.startsWith(`${lan}.`)).flatMap((one) => both("laptop", one.address)),
+    ...(layout === "router" ? machines.flatMap(({ name }) => both(name, laptop)) : []),
+    ...(hasRouter ? [...both("laptop", BEHIND_PHONE.address), tcp(SERVER, BEHIND_PHONE.address)] : []),
     ...(isFullTunnel
-      ? [...both("laptop", WEB), { ...tcp("internet", host.publicAddress, FORWARDED_PORT), mayStop: forward }]
+      ? [...both("laptop", WEB), { ...tcp("internet", site.publicAddress, FORWARDED_PORT), mayStop: forward }]
       : []),
     ...(isDualStack ? [{ ...tcp("laptop", SERVER_IPV6), mayStop: { words: "IPv6", outcomes: ["fails"] } }] : []),
   ];
@@ -53,49 +61,68 @@ async function outcomeOf(sites: Sites, { machine, line }: Probe): Promise<string
 }
 
 async function startOldServer(sites: Sites, server: Server): Promise<void> {
-  const { host, clients, file } = server;
+  const { site, clients, file } = server;
+  const uplink = { router: "wan0", hypervisor: "vmbr0" }[site.layout as string] ?? "eth0";
+  for (const port of [`udp/${server.port}`, `tcp/${FORWARDED_PORT}`]) await forwardPort(sites.world, site, port);
+  if (server.keepsPhoneAlive)
+    await must(
+      sites,
+      "phone",
+      `nft 'add table ip nat; add chain ip nat in { type filter hook input priority 0; }; add rule ip nat in iifname wan0 ct state new drop'
+      sysctl -qw net.netfilter.nf_conntrack_udp_timeout{,_stream}=${NAT_MEMORY_S}`,
+    );
   const up = (text: string) =>
     `umask 077; mkdir -p /etc/wireguard; echo '${text}' >/etc/wireguard/wg0.conf; wg-quick up wg0`;
-  await must(sites, "internet", `ip address add ${WEB} dev lo; ip route add ${host.publicAddress} dev br0 src ${WEB}`);
+  await must(sites, "internet", `ip address add ${WEB} dev lo; ip route add ${site.publicAddress} dev br0 src ${WEB}`);
   await must(sites, "phone", `ip address add ${BEHIND_PHONE.address} dev lo`);
   await must(
     sites,
-    host.machine,
+    SERVER,
     `set -e; ${up(file)}; sysctl -qw net.ipv4.ip_forward=1
     dnsmasq --conf-file=/dev/null --no-resolv --pid-file --local-service --host-record=wiki.example,192.0.2.7
-    nft 'add table ip site; add chain ip site out { type nat hook postrouting priority srcnat; }; add rule ip site out oifname wan0 masquerade
-      add chain ip site in { type nat hook prerouting priority dstnat; }
-      add rule ip site in iifname wan0 tcp dport ${FORWARDED_PORT} dnat to ${clients[0]?.address}:${PORT}'`,
+    nft 'add table ip old; add chain ip old out { type nat hook postrouting priority srcnat; }; add rule ip old out iifname wg0 oifname ${uplink} masquerade
+      add chain ip old in { type nat hook prerouting priority dstnat; }
+      add rule ip old in iifname ${uplink} tcp dport ${FORWARDED_PORT} dnat to ${clients[0]?.address}:${PORT}'`,
   );
   for (const client of clients) await must(sites, client.name, up(client.file));
-  for (const machine of [host.machine, "laptop", "phone", "client", "internet"])
+  const inside = [...site.machines, site.container ?? []].flat().map(({ name }) => name);
+  for (const machine of [SERVER, "laptop", "phone", "internet", ...inside])
     await must(
       sites,
       machine,
       `${process.execPath} -e '${TELLER}' >log 2>&1 & until grep -qs ready log; do sleep 0.1; done`,
     );
-  for (const { name } of clients) await eventually(sites, name, `ping -c 1 -W 1 ${server.address}`);
+  await connectClients(sites, server);
+}
+
+async function connectClients(sites: Sites, { clients, address, keepsPhoneAlive }: Server): Promise<void> {
+  for (const { name } of clients) await eventually(sites, name, `ping -c 1 -W 1 ${address}`);
+  if (keepsPhoneAlive) await sleep((NAT_MEMORY_S + 1) * 1000);
 }
 
 /** Returns the import's plan, and each printed command that has failed. */
-async function takeOver(sites: Sites, { host, clients }: Server): Promise<{ plan: string; failures: string[] }> {
-  const on = (line: string) => must(sites, host.machine, line);
+async function takeOver(sites: Sites, server: Server): Promise<{ plan: string; failures: string[] }> {
+  const on = (line: string) => must(sites, SERVER, line);
   await on("arctic init --name server");
+  const { output } = await sites.run(SERVER, "arctic devices import /etc/wireguard/wg0.conf --dry-run");
+  if (output.includes("does not tell the client's address"))
+    await on(`echo '${server.exactFile}' >/etc/wireguard/wg0.conf`);
   const plan = await on("arctic devices import /etc/wireguard/wg0.conf --dry-run");
   await on('wg-quick down wg0; while [ -n "$(ss -Hlunp | grep wireguard-go | grep -v :51840)" ]; do sleep 0.1; done');
   const failures: string[] = [];
   for (const [line] of (await on("arctic devices import /etc/wireguard/wg0.conf")).matchAll(/(?<=^ +)arctic .*/gm)) {
-    const { code, output } = await sites.run(host.machine, line);
+    const { code, output } = await sites.run(SERVER, line);
     if (code !== 0) failures.push(`${line} fails: ${output}`);
   }
   // A client would otherwise wait 15 seconds before its next handshake.
-  for (const { name } of clients) await must(sites, name, "wg-quick down wg0; wg-quick up wg0");
+  for (const { name } of server.clients) await must(sites, name, "wg-quick down wg0; wg-quick up wg0");
+  await connectClients(sites, server);
   return { plan, failures };
 }
 
 /** Returns the differences as human-readable text. */
 export async function compareImport(server: Server): Promise<string[]> {
-  const sites = await makeSites();
+  const sites = await makeSites([server.site]);
   return withCleanup(sites.destroy, async () => {
     await startOldServer(sites, server);
     const probes = probesOf(server);

@@ -4,11 +4,15 @@ import { expect, test } from "vitest";
 import { compareImport } from "./compare.ts";
 import { serverOf } from "./servers.ts";
 
-/** The first servers with and without a LAN that have every feature. */
-const SERVERS = [0, 1].map((parity) => {
-  for (let seed = parity; ; seed += 2) {
+/** The first servers on a router and on a Docker host that have every feature, between them. */
+const SERVERS = (["router", "docker"] as const).map((layout) => {
+  for (let seed = 0; ; seed += 1) {
     const server = serverOf(seed);
-    if (server.isDualStack && server.hasRouter && server.isFullTunnel === (parity === 0)) return server;
+    const { site, isDualStack, hasRouter, isFullTunnel, keepsPhoneAlive, file, exactFile } = server;
+    const isOnRouter = layout === "router";
+    const hasOwnFeatures =
+      isFullTunnel === isOnRouter && keepsPhoneAlive !== isOnRouter && (file === exactFile) === isOnRouter;
+    if (site.layout === layout && isDualStack && hasRouter && hasOwnFeatures) return server;
   }
 });
 

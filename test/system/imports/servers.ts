@@ -3,12 +3,7 @@
 import { createDeviceKeys } from "@arctic/client/internal";
 import { wireguardKeyText } from "@arctic/controlplane";
 import { createRandom } from "@arctic/testkit/base/random.ts";
-
-/** The server runs on one of the manual's machines: a LAN's router, or a rented host without a LAN. */
-const HOSTS = [
-  { machine: "site-a", publicAddress: "203.0.113.1", lanHost: "192.168.1.10" },
-  { machine: "new-host", publicAddress: "203.0.113.4", lanHost: undefined },
-] as const;
+import { LAYOUTS, type Layout, type Site, siteOf } from "@arctic/testkit/layouts/layouts.ts";
 
 /** The server has the first address, and the clients have the others. */
 const SUBNETS = [
@@ -19,7 +14,7 @@ const SUBNETS = [
 ] as const;
 
 /** Where a file has each client's name. */
-const LAYOUTS = {
+const NAMINGS = {
   above: "\n# NAME\n[Peer]\nBODY\n",
   below: "[Peer]\nBODY\n# NAME\n\n",
   inside: "[Peer]\n# NAME\nBODY\n",
@@ -41,10 +36,15 @@ export const BEHIND_PHONE = { cidr: "10.77.0.0/24", address: "10.77.0.1" } as co
 export const SERVER_IPV6 = "fd42:7:7::1";
 
 export interface Server {
-  readonly host: (typeof HOSTS)[number];
+  readonly site: Site;
+  readonly port: number;
   readonly address: string;
   readonly clients: readonly { readonly name: "laptop" | "phone"; readonly address: string; readonly file: string }[];
   readonly file: string;
+  /** The same file, in which the laptop's AllowedIPs tell its address. */
+  readonly exactFile: string;
+  /** Whether only the server sends keepalives to the phone, whose NAT soon forgets. */
+  readonly keepsPhoneAlive: boolean;
   readonly isFullTunnel: boolean;
   readonly isDualStack: boolean;
   readonly hasRouter: boolean;
@@ -55,18 +55,20 @@ export interface Server {
 export function serverOf(seed: number): Server {
   const random = createRandom(seed);
   const pick = <T>(values: readonly T[]): T => random.pick(values) as T;
-  const host = HOSTS[seed % HOSTS.length] as Server["host"];
+  const site = siteOf("north", 1, LAYOUTS[seed % LAYOUTS.length] as Layout);
   const { length, addresses, cidr } = pick(SUBNETS);
-  const layout = pick(Object.keys(LAYOUTS) as (keyof typeof LAYOUTS)[]);
+  const naming = pick(Object.keys(NAMINGS) as (keyof typeof NAMINGS)[]);
   const spelling = pick(Object.keys(SPELLINGS));
   const port = pick([51_820, 443, 41_194]);
   const features = {
     isFullTunnel: pick([true, false]),
     isDualStack: pick([true, false]),
     hasRouter: pick([true, false]),
+    keepsPhoneAlive: pick([true, false]),
   };
-  const { isFullTunnel, isDualStack, hasRouter } = features;
+  const { isFullTunnel, isDualStack, hasRouter, keepsPhoneAlive } = features;
   const [address, ...others] = addresses;
+  const wide = pick([undefined, undefined, `${address}/${length}`, cidr]);
   const keys = createDeviceKeys();
   const clients = (["laptop", "phone"] as const).map((name, at) => {
     const own = createDeviceKeys();
@@ -74,13 +76,15 @@ export function serverOf(seed: number): Server {
     const ipv6 = isDualStack ? `fd42:7:7::${at + 2}` : undefined;
     const shared = pick([true, false]) ? [`PresharedKey = ${createDeviceKeys().privateKey}`] : [];
     const isRouter = hasRouter && name === "phone";
-    const split = [cidr, "192.168.1.0/24", ...(hasRouter && !isRouter ? [BEHIND_PHONE.cidr] : [])];
+    const isIdle = keepsPhoneAlive && name === "phone";
+    const split = [cidr, ...site.networks, ...(hasRouter && !isRouter ? [BEHIND_PHONE.cidr] : [])];
     const routes = [...(isFullTunnel ? ["0.0.0.0/0"] : split), ...(ipv6 ? ["fd42:7:7::/64"] : [])];
     const body = [
       `PublicKey = ${wireguardKeyText(own.public_key)}`,
       ...shared,
       SPELLINGS[spelling]?.(ipv4, ipv6),
       ...(isRouter ? [`AllowedIPs = ${BEHIND_PHONE.cidr}`] : []),
+      ...(isIdle ? ["PersistentKeepalive = 1"] : []),
     ];
     const file = [
       "[Interface]",
@@ -89,25 +93,28 @@ export function serverOf(seed: number): Server {
       "[Peer]",
       `PublicKey = ${wireguardKeyText(keys.public_key)}`,
       ...shared,
-      `Endpoint = ${host.publicAddress}:${port}`,
+      `Endpoint = ${site.publicAddress}:${port}`,
       `AllowedIPs = ${routes.join(", ")}`,
-      "PersistentKeepalive = 2",
+      ...(isIdle ? [] : ["PersistentKeepalive = 2"]),
     ];
     return {
       name,
       address: ipv4,
       file: file.join("\n"),
-      peer: LAYOUTS[layout].replaceAll("NAME", name).replace("BODY", body.join("\n")),
+      peer: NAMINGS[naming].replaceAll("NAME", name).replace("BODY", body.join("\n")),
     };
   });
   const own = `Address = ${address}/${length}${isDualStack ? `${pick([", ", " "])}${SERVER_IPV6}/64` : ""}`;
   const head = ["[Interface]", `PrivateKey = ${keys.privateKey}`, own, `ListenPort = ${port}`, ""].join("\n");
-  const drawn = Object.entries({ host: host.machine, cidr, port, layout, spelling, ...features });
+  const drawn = Object.entries({ layout: site.layout, cidr, port, naming, spelling, wide, ...features });
+  const exactFile = head + clients.map(({ peer }) => peer).join("");
   return {
-    host,
+    site,
+    port,
     address,
     clients,
-    file: head + clients.map(({ peer }) => peer).join(""),
+    file: wide === undefined ? exactFile : exactFile.replace(/(allowedips *= *)[\d./ ]+/i, `$1${wide}`),
+    exactFile,
     ...features,
     text: drawn.map((entry) => entry.join("=")).join(" "),
   };

@@ -5,6 +5,9 @@ import type { Child, World } from "../hosts/world.ts";
 /** The program. Its first comment lists the commands. */
 export const PROBES = fileURLToPath(new URL("./probes.py", import.meta.url));
 
+/** The server for the command `try`. */
+export const PROBE_SERVER = fileURLToPath(new URL("./server.py", import.meta.url));
+
 /** Starts a TCP and UDP server at each address and port. Each server replies with the client address that it sees. */
 export async function serve(
   world: World<string>,

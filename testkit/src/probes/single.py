@@ -117,6 +117,23 @@ def datagram(address, port, size, whole=False, own_port=0):
         return f"answered, seen as {first_line(answer)}" if len(answer) == size else "damaged"
 
 
+def exchange(address, own_port, port, delay_s, size):
+    """Sends between fixed ports from the delay on, as in a call. Returns whether a datagram has arrived meanwhile."""
+    with socket.socket(family_of(address), socket.SOCK_DGRAM) as sock:
+        sock.bind(("", int(own_port)))
+        sock.settimeout(0.05)
+        began, has_heard = time.monotonic(), False
+        while (elapsed_s := time.monotonic() - began) < 2 * WAIT_S:
+            try:
+                if elapsed_s > float(delay_s):
+                    sock.sendto(bytes(int(size)), (address, int(port)))
+                while sock.recv(65535):
+                    has_heard = True
+            except OSError:
+                pass
+        return "heard" if has_heard else "no answer"
+
+
 def portless(address, protocol):
     with socket.socket(socket.AF_INET, socket.SOCK_RAW, protocol) as sock:
         sock.settimeout(WAIT_S)
@@ -221,6 +238,7 @@ KINDS = {
     "udp": lambda address, port: datagram(address, port, 64),
     "whole": lambda address, port: datagram(address, port, 1350 - (48 if ":" in address else 28), True),
     "fragmented": lambda address, port: datagram(address, port, 4000),
+    "exchange": exchange,
     "steady-udp": lambda address: datagram(address, 9000, 64, own_port=20006 if ":" in address else 20004),
     "icmp": ping,
     "steady-icmp": lambda address: ping(address, "-e", "7"),

@@ -6,7 +6,9 @@ import { launcher } from "@arctic/testkit/cli/arctic.ts";
 import { WarmCli } from "@arctic/testkit/cli/warm-cli.ts";
 import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
-import { SPARE_MACHINES, wireSpareMachines } from "./spare-machines.ts";
+import { placesOf, type Site } from "@arctic/testkit/layouts/layouts.ts";
+import { wireSites } from "@arctic/testkit/layouts/wiring.ts";
+import { prepareSpareMachines, SPARE_MACHINES } from "./spare-machines.ts";
 
 /**
  * The machines of the manual. Each has its own network, host name, /etc, /run and /var/lib, so commands
@@ -93,6 +95,7 @@ export interface Ran {
 }
 
 export interface Sites {
+  readonly world: World<string>;
   /** Runs a command line as root, in a new shell. A machine boots when it is first used. */
   runInShell(machine: string, line: string): Promise<Ran>;
   /** Like `runInShell`, but a process that keeps the CLI loaded runs an `arctic` command that needs no shell. */
@@ -102,9 +105,19 @@ export interface Sites {
   destroy(): Promise<void>;
 }
 
-export async function makeSites(layout: Layout = "public"): Promise<Sites> {
-  const hidden: readonly string[] | undefined = layout === "spare-machines" ? undefined : BEHIND_NAT[layout];
-  const machines = hidden === undefined ? SPARE_MACHINES : [...MACHINES, ...hidden.map(routerOf)];
+/** @param layout a layout of the manual, or sites of the test kit whose gateways are named cloud, north or south */
+export function makeSites(layout: Layout | readonly Site[] = "public"): Promise<Sites> {
+  if (typeof layout !== "string") return makeMachines(placesOf(layout), (world) => wireSites(world, layout));
+  if (layout === "spare-machines")
+    return makeMachines(placesOf(SPARE_MACHINES), async (world) => {
+      await wireSites(world, SPARE_MACHINES);
+      await prepareSpareMachines(world);
+    });
+  const hidden = BEHIND_NAT[layout];
+  return makeMachines([...MACHINES, ...hidden.map(routerOf)], (world) => wire(world, hidden));
+}
+
+async function makeMachines(machines: string[], connect: (world: World<string>) => Promise<void>): Promise<Sites> {
   const world = await makeHosts(machines);
   const bootedByMachine = new Map<string, Promise<Booted>>();
   const booted = async (machine: string): Promise<Booted> => {
@@ -128,12 +141,12 @@ export async function makeSites(layout: Layout = "public"): Promise<Sites> {
     for (const name of ["arctic", "arctic-agent", "arctic-dataplane"] as const) launcher(`${world.folder}/bin`, name);
     writeFileSync(`${world.folder}/bin/resolvconf`, RESOLVCONF, { mode: 0o755 });
     writeFileSync(`${world.folder}/bin/systemctl`, SYSTEMCTL, { mode: 0o755 });
-    await (hidden === undefined ? wireSpareMachines(world) : wire(world, hidden));
+    await connect(world);
   } catch (error) {
     await world.destroy();
     throw error;
   }
-  return { run, runInShell, programOn, destroy: world.destroy };
+  return { world, run, runInShell, programOn, destroy: world.destroy };
 }
 
 async function wire(world: World<string>, hidden: readonly string[]): Promise<void> {
