@@ -67,6 +67,7 @@ const FIELD_ORDER = [
   "address",
   "network",
   "refused_ipv6",
+  "keepalive_s",
   "public_key",
   "expires_at",
   "dns",

@@ -29,6 +29,9 @@ export interface ServerClient {
   readonly presharedKey: string | undefined;
   /** Each has a prefix length, and may have host bits. */
   readonly allowedIps: readonly string[];
+  readonly keepaliveS: number | undefined;
+  /** Whether the server dials the client. */
+  readonly hasEndpoint: boolean;
   readonly isDisabled: boolean;
 }
 
@@ -37,7 +40,7 @@ const KEYS = {
     kept: ["PrivateKey", "ListenPort", "Address"],
     ignored: ["PreUp", "PostUp", "PreDown", "PostDown", "DNS", "MTU", "Table", "FwMark", "SaveConfig"],
   },
-  peer: { kept: ["PublicKey", "PresharedKey", "AllowedIPs"], ignored: ["Endpoint", "PersistentKeepalive"] },
+  peer: { kept: ["PublicKey", "PresharedKey", "AllowedIPs", "PersistentKeepalive"], ignored: ["Endpoint"] },
 };
 
 interface Section {
@@ -169,9 +172,19 @@ function clientsOf(sections: readonly Section[], labels: readonly (string | unde
       publicKey,
       presharedKey: keyIn(section, "PresharedKey"),
       allowedIps: addressesIn(section, "AllowedIPs"),
+      keepaliveS: keepaliveIn(section),
+      hasEndpoint: section.settings.some(({ key }) => key === "Endpoint"),
       isDisabled,
     };
   });
+}
+
+function keepaliveIn({ settings }: Section): number | undefined {
+  const setting = settings.findLast(({ key }) => key === "PersistentKeepalive");
+  if (setting === undefined || setting.value.toLowerCase() === "off") return undefined;
+  const seconds = integerReader(0, 65_535)(setting.value);
+  if (!seconds.ok) throw failureAt(setting.line, "PersistentKeepalive is neither off nor a number from 0 to 65535");
+  return seconds.value || undefined;
 }
 
 function keyIn({ settings }: Section, name: string): string | undefined {

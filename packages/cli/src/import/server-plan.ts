@@ -34,22 +34,22 @@ export interface ServerPlan {
   readonly changes: PolicyChange[];
   /** A sentence for each part of the file that is not carried over. */
   readonly omissions: string[];
+  /** The clients that may not work as before, because of an omission of their own. */
+  readonly doubtful: string[];
 }
 
 const HOOK = "Arctic never runs these commands. Move their firewall and NAT rules to the host's own firewall";
-const NO_DIALLING = "a gateway never dials a device, so the client must connect by itself";
 const CONSEQUENCES: Readonly<Record<string, string>> = {
   PreUp: HOOK,
   PostUp: HOOK,
   PreDown: HOOK,
   PostDown: HOOK,
-  Endpoint: NO_DIALLING,
-  PersistentKeepalive: NO_DIALLING,
+  Endpoint: "a gateway never dials a device, so the client must connect by itself",
 };
 
 /**
- * A client whose key is a device's already stays as it is. Throws a Failure if a client has addresses of another client, or
- * of a LAN.
+ * A client whose key is a device's already stays as it is. Throws a Failure if a client has addresses of another client or
+ * of a LAN, or if the file does not tell its address.
  */
 export function planServerImport(file: ServerFile, target: ImportTarget): ServerPlan {
   const { gateway, groups, reinstates, cluster } = target;
@@ -59,6 +59,11 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
   const holderByAddress = new Map(devices.map(({ address, name }) => [address, `the device ${name}`]));
   const newName = nameAllocator(cluster, groups);
   const omissions = omissionsOf(file);
+  const doubtful = new Set<string>();
+  const omit = (client: string, text: string): void => {
+    doubtful.add(client);
+    omissions.push(text);
+  };
   const replaced = standInsOf(file, target);
   const lasting = networks.filter((network) => !replaced.includes(network));
   const routedByLine = new Map<number, readonly Cidr[]>();
@@ -67,13 +72,12 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
     const existing = deviceByKey.get(public_key);
     if (existing !== undefined) {
       if (existing.peer_id !== gateway.id)
-        omissions.push(`${existing.name} (line ${line}): it is a device of another gateway`);
+        omit(existing.name, `${existing.name} (line ${line}): it is a device of another gateway`);
       return [];
     }
-    if (revokedByKey.has(public_key) && !reinstates) {
-      omissions.push(
-        `${revokedByKey.get(public_key)} (line ${line}): its key was revoked. To admit such keys, add --reinstate`,
-      );
+    const revoked = revokedByKey.get(public_key);
+    if (revoked !== undefined && !reinstates) {
+      omit(revoked, `${revoked} (line ${line}): its key was revoked. To admit such keys, add --reinstate`);
       return [];
     }
     const { address, routed } = addressesOf(client, file);
@@ -102,9 +106,10 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
       );
     const ipv6 = client.allowedIps.filter(isIpv6).map(hostOrNetwork).filter(isClientIpv6);
     const name = newName(nameLike(label ?? "") ?? `client-${address?.replaceAll(".", "-") ?? line}`);
+    if (client.hasEndpoint) doubtful.add(name);
     const [network, ...more] = routed.flatMap((cidr) => {
       const why = whyNotRouted(cidr, lasting);
-      if (why !== undefined) omissions.push(`${formatCidr(cidr)} behind ${name}: ${why}`);
+      if (why !== undefined) omit(name, `${formatCidr(cidr)} behind ${name}: ${why}`);
       return why === undefined ? formatCidr(cidr) : [];
     });
     const description = label?.toLowerCase() === name ? undefined : label;
@@ -115,13 +120,14 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
       network,
       more_networks: more.length > 0 ? more : undefined,
       refused_ipv6: ipv6.length > 0 ? ipv6 : undefined,
+      keepalive_s: client.keepaliveS,
       groups,
       description,
     };
     const device = { type: "device", name, value, if_new: true, reinstate: reinstates } as const;
     return client.isDisabled ? [device, { type: "suspension", name, value: {} }] : [device];
   });
-  if (changes.length === 0) return { changes, omissions };
+  if (changes.length === 0) return { changes, omissions, doubtful: [...doubtful] };
   const deletions = replaced.map(({ name, etag }) => ({ type: "network", name, value: null, if_match: etag }) as const);
   // Only the first import keeps the server's address, so that a later one does not undo the operator's deletion.
   const isFirst = file.clients.every(({ publicKey }) => !deviceByKey.has(publicKey));
@@ -140,7 +146,7 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
     };
     return [{ type: "network", name: newName(hostNetworkName(nameFrom(gateway.name, "server"))), value, if_new: true }];
   });
-  return { changes: [...deletions, ...own, ...changes], omissions };
+  return { changes: [...deletions, ...own, ...changes], omissions, doubtful: [...doubtful] };
 }
 
 /**
@@ -183,15 +189,25 @@ function hostOrNetwork(text: string): string {
 }
 
 /** The client's address is the first host in the server's subnet, even if it is written as `10.8.0.2/24`. */
-function addressesOf({ allowedIps }: ServerClient, file: ServerFile): { address: string | undefined; routed: Cidr[] } {
+function addressesOf(
+  { allowedIps, line }: ServerClient,
+  file: ServerFile,
+): { address: string | undefined; routed: Cidr[] } {
   const subnets = file.addresses.flatMap((text) => networkOf(text) ?? []);
   const items = allowedIps.filter((text) => !isIpv6(text)).map((text) => ({ text, cidr: networkOf(text) as Cidr }));
-  const hosts = items.filter(({ text, cidr }) => cidr.prefix === 32 || text !== formatCidr(cidr));
-  // A block inside the subnet, such as 10.8.0.5/30, is a network: the client may use any of its addresses.
   const servers = file.addresses.flatMap((text) => parseCidr(text.replace(/\/.*/, "/32")) ?? []);
+  const isServer = (text: string): boolean => file.addresses.some((one) => one.split("/")[0] === text.split("/")[0]);
+  const hosts = items.filter(({ text, cidr }) => (cidr.prefix === 32 || text !== formatCidr(cidr)) && !isServer(text));
+  // A block inside the subnet, such as 10.8.0.5/30, is a network: the client may use any of its addresses.
   const isOwn = ({ cidr }: (typeof items)[number]): boolean =>
     cidr.prefix === 32 ? subnets.some((one) => contains(one, cidr)) : servers.some((one) => contains(cidr, one));
   const own = hosts.find(isOwn) ?? hosts.find(({ cidr }) => cidr.prefix === 32);
+  const wide = items.find(({ cidr }) => cidr.prefix === 0 || servers.some((one) => contains(cidr, one)));
+  if (own === undefined && wide !== undefined)
+    throw failureAt(
+      line,
+      `this peer's AllowedIPs have ${wide.text}, which does not tell the client's address: replace that item by the Address in the client's file, with /32`,
+    );
   const routed: Cidr[] = [];
   for (const { cidr } of items.filter((item) => item !== own).sort((a, b) => a.cidr.prefix - b.cidr.prefix))
     if (!routed.some((wider) => wider.prefix > 0 && contains(wider, cidr))) routed.push(cidr);

@@ -182,6 +182,8 @@ export const deviceInputSchema = z.strictObject({
     .min(1)
     .max(MOST.routes)
     .optional(),
+  /** The seconds between the gateway's keepalives to an imported client. Default: none. */
+  keepalive_s: integer(1, 65_535).optional(),
   groups: z.array(policyName).max(MOST.groups).optional(),
   /** A time with its offset, a date (meaning the end of that day in UTC), or `never`. Required if the device has an expiry. */
   expires_at: readBy(readExpiry, z.iso.datetime().optional()).optional(),
@@ -205,6 +207,7 @@ const deviceSchema = z.object({
   network: z.string().optional(),
   more_networks: z.array(z.string()).optional(),
   refused_ipv6: z.array(z.string()).optional(),
+  keepalive_s: z.int().optional(),
   groups: z.array(z.string()),
   expires_at: instant.optional(),
   is_expired: z.boolean(),

@@ -72,7 +72,7 @@ export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, se
   const lans = networksByDevice.get(undefined) ?? [];
   const mapped = lans.filter(({ as, addresses }) => as !== undefined && addresses.family === 4);
   const peers = devices.flatMap((device) => {
-    const { name, public_key, expires_at, refused_ipv6 } = device;
+    const { name, public_key, expires_at, refused_ipv6, keepalive_s } = device;
     const cidrs = networksByDevice.get(name)?.map(({ cidr }) => cidr);
     if (cidrs === undefined) return [];
     const seesMapped = mapped.length > 0 && routesMappedAddresses(policy.issuedFileOf?.(device)?.routes, mapped);
@@ -81,6 +81,7 @@ export function planDevices(policy: Pick<Policy, "access"> & Partial<Policy>, se
       cidrs,
       ...(expires_at && { expires_at }),
       ...(refused_ipv6 && { refused_ipv6: [...refused_ipv6] }),
+      ...(keepalive_s && { keepalive_s }),
       ...(seesMapped && { sees_mapped: true as const }),
     };
   });

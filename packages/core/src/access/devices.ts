@@ -52,6 +52,8 @@ export interface Device extends DeviceSettings {
   readonly more_networks?: readonly string[] | undefined;
   /** The IPv6 addresses and networks in an imported client's file. Its gateway refuses their packets, instead of ignoring them. */
   readonly refused_ipv6?: readonly string[] | undefined;
+  /** The seconds between the gateway's keepalives, which hold the NAT open for an imported client that sends none. */
+  readonly keepalive_s?: number | undefined;
   readonly groups: readonly string[];
   readonly expires_at?: string | undefined;
   /** Free text for people. It has no effect on traffic. */
@@ -84,6 +86,7 @@ export const DEVICE_FIELDS: FieldTable<Omit<Device, "name">> = {
   refused_ipv6: descriptive(
     optional(listOf(matching(isClientIpv6, "not the IPv6 network of a client"), MOST.routes, 1)),
   ),
+  keepalive_s: descriptive(optional(integer(1, 65_535))),
   groups: restricting(groupsShape),
   expires_at: restricting(optional(instant)),
   routes: SEPARATE,

@@ -1,12 +1,10 @@
 /** The values with which forms start. Pure. */
 import { ALL, overlaps } from "@arctic/core/access";
 import { formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
-import { nameLike } from "@arctic/core/internal";
+import { isContainerBridge, nameLike } from "@arctic/core/internal";
 import type { State } from "../state/store.ts";
 
 const PRIVATE_IPV4 = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/;
-/** The bridges of containers and virtual machines. */
-const VIRTUAL_INTERFACE = /^(docker|br-|virbr|cni|podman)/;
 
 /** Turns a text into a valid name that is not taken. Returns "" if no name resembles the text. */
 export function freeNameLike(text: string, taken: readonly { readonly name: string }[]): string {
@@ -32,7 +30,7 @@ export function unusedLanOf({ reportByPeer, networks }: State, gateway: string):
   );
   const { networks: attached = [], uplinks = [] } = reportByPeer.get(gateway) ?? {};
   const lan = attached
-    .filter(({ link }) => !VIRTUAL_INTERFACE.test(link) && !uplinks.some(({ name }) => name === link))
+    .filter(({ link }) => !isContainerBridge(link) && !uplinks.some(({ name }) => name === link))
     .flatMap(({ cidr }) => (PRIVATE_IPV4.test(cidr) ? (networkOf(cidr) ?? []) : []))
     .find((one) => !used.some((other) => overlaps(one, other)));
   return lan && formatCidr(lan);

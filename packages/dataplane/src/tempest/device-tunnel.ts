@@ -107,12 +107,13 @@ export class DeviceTunnel {
       const last = mayCall ? await this.#lastEndpoints(status) : undefined;
       const presharedKeys = await this.#storedPresharedKeys();
       const peers = live.map(
-        ({ public_key: publicKey, cidrs, refused_ipv6 = [] }) =>
+        ({ public_key: publicKey, cidrs, refused_ipv6 = [], keepalive_s }) =>
           ({
             type: "roaming",
             publicKey,
             presharedKey: presharedKeys[publicKey],
             allowedIps: [...withIpv6(cidrs), ...refused_ipv6],
+            keepaliveS: keepalive_s,
             lastEndpoint: last?.[publicKey],
           }) as const,
       );

@@ -135,7 +135,8 @@ function newEndpointOf(peer: WireguardPeer, planned: string | undefined): string
 /** The keepalive interval for a peer in seconds, or 0. */
 function keepaliveOf(peer: WireguardPeer): number {
   if (peer.type === "carrying") return peer.isAbsent ? 0 : (peer.keepaliveS ?? KEEPALIVE_S);
-  return peer.type === "roaming" && peer.lastEndpoint !== undefined ? KEEPALIVE_S : 0;
+  if (peer.type === "standby") return 0;
+  return peer.keepaliveS ?? (peer.lastEndpoint === undefined ? 0 : KEEPALIVE_S);
 }
 
 /** The addresses that a peer may use. A peer without addresses gets no traffic. */

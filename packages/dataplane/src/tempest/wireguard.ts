@@ -64,6 +64,8 @@ export type WireguardPeer =
       readonly publicKey: string;
       readonly presharedKey?: string | undefined;
       readonly allowedIps: readonly string[];
+      /** The interval between keepalives. Default: none. */
+      readonly keepaliveS?: number | undefined;
       /**
        * `address:port`. WireGuard starts a handshake with this endpoint, triggered by a keepalive that the next
        * configuration turns off.

@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { hostPortText, parseHostPort } from "@arctic/controlplane/agent";
+import { isContainerBridge } from "@arctic/core/internal";
 import { isLoopback } from "../../base/transport/address.ts";
 
 /**
@@ -53,14 +54,11 @@ export function interfaceNetworks(): { readonly link: string; readonly cidr: str
   return reachableAddresses().flatMap(({ link, cidr }) => (cidr === null ? [] : [{ link, cidr }]));
 }
 
-/** The bridges of container engines and of libvirt. */
-const CONTAINER_LINKS = /^(docker|br-[0-9a-f]{12}$|podman|cni|virbr)/;
-
 /** Returns the host's IPv4 addresses in LANs and on uplinks. A tunnel has no MAC address. */
 export function wiredAddresses(): { cidr: string; link: string; has_default_route: boolean }[] {
   const uplinks = linksWithDefaultRoute();
   return reachableAddresses()
-    .filter(({ family, link, mac }) => family === "IPv4" && !CONTAINER_LINKS.test(link) && /[^0:]/.test(mac))
+    .filter(({ family, link, mac }) => family === "IPv4" && !isContainerBridge(link) && /[^0:]/.test(mac))
     .flatMap(({ link, cidr }) => (cidr === null ? [] : { cidr, link, has_default_route: uplinks.includes(link) }));
 }
 

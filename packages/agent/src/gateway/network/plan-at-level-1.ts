@@ -1,6 +1,7 @@
 /**
  * Rewrites a plan for the data plane of 0.8, so that a host whose agent is upgraded first still takes changes. That data
- * plane needs a route for each pair of networks, and knows neither the limits of services nor a restricted resolver. Pure.
+ * plane needs a route for each pair of networks, and knows no limits of services, no restricted resolver and no keepalives
+ * for devices. Pure.
  */
 
 import type { NetworkPlan, PlanRoute, PlanService } from "@arctic/dataplane/internal/plan";
@@ -11,6 +12,8 @@ const MOST_ROUTES = 40_000;
 /** Throws if the plan has too many pairs. */
 export function planAtLevel1(plan: NetworkPlan): NetworkPlan {
   const { clients, ...access } = plan.access ?? ({} as NonNullable<NetworkPlan["access"]>);
+  if (access.devices !== undefined)
+    access.devices = { ...access.devices, peers: access.devices.peers.map(({ keepalive_s: _, ...peer }) => peer) };
   const { restricted: _, ...resolver } = plan.resolver ?? ({} as NonNullable<NetworkPlan["resolver"]>);
   const devices = plan.access?.devices?.peers.flatMap(({ cidrs }) => cidrs) ?? [];
   const keyOf = ({ role, peer_id }: PlanService, source: string | undefined, destination: string | undefined) =>

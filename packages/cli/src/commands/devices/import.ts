@@ -109,7 +109,7 @@ export default class DevicesImport extends PolicyCommand {
       reinstates: flags.reinstate === true,
       cluster: (await observeAccess(client)) as ObservedAccess,
     };
-    const { changes, omissions } = planServerImport(file, target);
+    const { changes, omissions, doubtful } = planServerImport(file, target);
     say(oneLine(`${gateway.name} takes the server's key and UDP port ${port}.`));
     const notes = [
       ...omissions.map((text) => `Not carried over: ${text}.`),
@@ -125,10 +125,14 @@ export default class DevicesImport extends PolicyCommand {
     const unchanged = is_changed ? "Stored the server's keys and port. The file has no new devices." : NOTHING_NEW;
     const advice =
       added.length === 0 ? [] : oldAccessLines({ ...target, cluster: (await observeAccess(client)) as ObservedAccess });
+    const claim =
+      doubtful.length === 0
+        ? "Existing files keep working."
+        : `${shortNames(doubtful)} may not work as before, for the reasons above. The other files keep working.`;
     this.print(flags, { added, not_carried_over: omissions }, () =>
       added.length === 0
         ? unchanged
-        : [`Imported ${countText(added.length, "device")}. Existing files keep working.`, ...advice].join("\n"),
+        : [`Imported ${countText(added.length, "device")}. ${claim}`, ...advice].join("\n"),
     );
   }
 

@@ -47,6 +47,7 @@ const populated = (gateway: PeerId) => ({
     network: "10.8.0.0/24",
     more_networks: ["10.9.0.0/24"],
     refused_ipv6: ["fd00:9::2/128"],
+    keepalive_s: 25,
     groups: ["staff"],
     expires_at: "2099-01-01T00:00:00.000Z",
     routes: ["10.1.0.0/24"],

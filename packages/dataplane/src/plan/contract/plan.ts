@@ -93,6 +93,8 @@ const planDevices = z.strictObject({
       expires_at: z.iso.datetime().optional(),
       /** The IPv6 sources in an imported client's file. The host admits them in order to refuse their packets. */
       refused_ipv6: z.array(z.cidrv6()).optional(),
+      /** The seconds between the host's keepalives to the device. Default: none. */
+      keepalive_s: z.int().min(1).max(65_535).optional(),
       /**
        * Present if the device's file routes the mapped addresses of this host's networks. The device then sees clients
        * in those networks under their mapped addresses.

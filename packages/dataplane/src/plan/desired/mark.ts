@@ -104,4 +104,7 @@ export const LABEL = {
 /** The host's conntrack zone for connections that come out of the veth. */
 export const VETH_ZONE = 0x6161;
 
+/** The host's conntrack zone for frames that only cross a bridge, on their way to or from another site or a device. */
+export const BRIDGE_ZONE = 0x6162;
+
 export const markText = (mark: number): string => `0x${mark.toString(16).padStart(8, "0")}`;

@@ -45,7 +45,7 @@ const IS_ALLOWED = `meta mark & ${REFUSED} == 0`;
 const FORGET_REFUSAL = `meta mark set meta mark & ${markText(~REFUSE_ROLE >>> 0)}`;
 
 /** The nft expressions for a packet's client address, server address and server port. */
-interface Direction {
+export interface Direction {
   readonly client: (family: 4 | 6) => string;
   readonly server: (family: 4 | 6) => string;
   readonly port: string;

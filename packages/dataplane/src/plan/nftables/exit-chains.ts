@@ -3,7 +3,7 @@ import { outermost } from "../../base/addresses/cidr.ts";
 import type { HostAccess } from "../contract/mapped-addresses.ts";
 import { LABEL, MASQUERADE_MARK, markText, peerMark, peerTag } from "../desired/mark.ts";
 import type { MatchMap, Ruleset } from "../desired/ruleset.ts";
-import { countDenial, matchConditions, TO_SERVER } from "./access-chains.ts";
+import { countDenial, type Direction, matchConditions, TO_SERVER } from "./access-chains.ts";
 import { entryCondition, exitConditions } from "./client-sets.ts";
 import { REMEMBER_TUNNELLED } from "./excess-chains.ts";
 import {
@@ -163,17 +163,18 @@ function answerChains(ruleset: Ruleset): Chain[] {
 export function allowedHostMatches(
   { allowHost, opened = [] }: HostAccess,
   families: readonly (4 | 6)[] = FAMILIES,
+  direction: Direction = TO_SERVER,
 ): string[] {
   const byOwner = allowHost
     .filter(({ cidr }) => families.includes(familyOf(cidr)))
     .map(({ cidr, protocol, port }) =>
       [
-        `${FAMILY[familyOf(cidr)].ip} daddr ${cidr}`,
+        `${direction.server(familyOf(cidr))} ${cidr}`,
         ...(protocol === undefined ? [] : [`meta l4proto ${protocol === "ipv6-icmp" ? ICMPV6 : protocol}`]),
-        ...(port === undefined ? [] : [`th dport ${port}`]),
+        ...(port === undefined ? [] : [`${direction.port} ${port}`]),
       ].join(" "),
     );
-  const byRules = matchConditions(opened, TO_SERVER, (list, family) => {
+  const byRules = matchConditions(opened, direction, (list, family) => {
     const own = outermost(list.filter((one) => one.family === family)).map(formatCidr);
     return own.length > 0 && families.includes(family) ? `{ ${own.join(", ")} }` : undefined;
   });

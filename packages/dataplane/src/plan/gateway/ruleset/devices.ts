@@ -1,4 +1,4 @@
-import { type Cidr, type IpAddress, parseCidr, single } from "../../../base/addresses/cidr.ts";
+import { type Cidr, formatCidr, type IpAddress, parseCidr, single } from "../../../base/addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../../../base/addresses/forbidden-addresses.ts";
 import type { SiteReport } from "../../contract/gateway-report.ts";
 import { partsIn, policyWithinSite, realRules, withHostRules } from "../../contract/mapped-addresses.ts";
@@ -21,6 +21,7 @@ import { mappingRules } from "../../nftables/mapping-chains.ts";
 import type { TableParts } from "../../nftables/nft.ts";
 import { addressIn, type Chain, IS_FIRST, intervalSet } from "../../nftables/nft-objects.ts";
 import { DEVICE_NAME, keepSource, linkSet, setMark, VETH_NAME } from "./expressions.ts";
+import { type Containers, fromContainers, toContainers } from "./guests.ts";
 import { ownAddresses, ownSourceRules } from "./own-networks.ts";
 import { REDIRECTED_QUERY } from "./resolver.ts";
 import { step } from "./stages.ts";
@@ -35,6 +36,7 @@ export interface DeviceInput {
   readonly table: RouteTable;
   readonly site: SiteReport;
   readonly links: readonly HostLink[];
+  readonly containers: readonly Containers[];
   readonly config: HostConfig;
 }
 
@@ -87,7 +89,7 @@ export function deviceParts(input: DeviceInput): TableParts {
 }
 
 /** The kernel's counterpart of `decide` for traffic between a device and its own site. */
-function verdictChains({ table, site, links, config }: DeviceInput, sets: AddressSets): Chain[] {
+function verdictChains({ table, site, links, containers, config }: DeviceInput, sets: AddressSets): Chain[] {
   const hasInternet = table.access?.devices?.has_internet === true;
   const policy = policyWithinSite(table, config.exitPolicy);
   const rules = rulesWithinSite(table, hasInternet);
@@ -95,8 +97,34 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
     (match) => `ct status dnat ct original ip saddr @devices4 ct original ${match}`,
   );
   const ownMapped = ownAddresses(table, links, 4).map((address) => single(mappedFormOf(table, address)));
+  const hostAccess = withHostRules(table, policy, site);
+  // The gateway's own programs and its containers get their address from `own_source`.
+  const answers = [
+    "ct direction reply ct state related accept",
+    ...sets.conditionsOf(rules, AS_ANSWERED).map((condition) => `ct direction reply ${condition} accept`),
+  ];
+  // A container's packets count as the gateway's, so the rules apply to the addresses that the device sees.
+  const containerChains = (): Chain[] => [
+    {
+      name: "device_published",
+      rules: [
+        ...outsideOf("saddr", policy.sources).map((match) => `${match} return`),
+        ...sets.conditionsOf(rules, AS_BEGUN).map((condition) => `${condition} accept`),
+      ],
+    },
+    {
+      name: "device_container",
+      rules: [
+        ...answers,
+        ...allowedHostMatches(hostAccess, [4], AS_BEGUN).map(
+          (match) => `ct direction original ${match} jump device_published`,
+        ),
+      ],
+    },
+  ];
   return [
-    { name: "device_request", rules: requestRules(table, site, policy, portForwards) },
+    ...(containers.length === 0 ? [] : containerChains()),
+    { name: "device_request", rules: requestRules(table, site, policy, portForwards, containers) },
     {
       // This chain sees every packet, so deleting a rule ends its open flows. The chain returns if no rule allows the packet.
       name: "device_rules",
@@ -122,6 +150,9 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
       `iifname != ${DEVICE_NAME} oifname != ${DEVICE_NAME} return`,
       `iifname ${VETH_NAME} return`,
       `oifname ${VETH_NAME} return`,
+      // `device_own` judges these packets, after NAT.
+      ...fromContainers(containers).map((match) => `${match} return`),
+      ...toContainers(containers).map((match) => `${match} jump device_container`),
       "jump device_rules",
       "goto device_denied",
     ]),
@@ -130,15 +161,14 @@ function verdictChains({ table, site, links, config }: DeviceInput, sets: Addres
       ...(table.hasResolver ? [`${REDIRECTED_QUERY} accept`] : []),
       // Label the flow here for `arctic top`, because a flow to the host's own programs never reaches `device_routed`.
       `${IS_FIRST} ct label set ${LABEL.device}`,
-      "ct direction reply ct state related accept",
-      // The gateway's own programs get their address from `own_source`.
-      ...sets.conditionsOf(rules, AS_ANSWERED).map((condition) => `ct direction reply ${condition} accept`),
-      ...allowedHostMatches(withHostRules(table, policy, site)).map((match) => `${match} jump device_rules`),
+      ...answers,
+      ...allowedHostMatches(hostAccess).map((match) => `${match} jump device_rules`),
       "goto device_denied",
     ]),
     { name: "device_own_rules", rules: ["jump device_rules", "drop"] },
     step("device_own", [
       `oifname != ${DEVICE_NAME} return`,
+      ...containers.map(({ link }) => `iifname "${link}" goto device_own_rules`),
       "iif != 0 return",
       // Let the refusals from `device_ipv6` pass.
       "meta nfproto ipv6 ct direction reply return",
@@ -169,6 +199,7 @@ function requestRules(
   site: SiteReport,
   policy: ExitPolicy,
   portForwards: readonly string[],
+  containers: readonly Containers[],
 ): string[] {
   const { has_internet = false, masqueraded = [] } = table.access?.devices ?? {};
   const masquerade = `ct label set ${LABEL.masqueraded}`;
@@ -178,7 +209,11 @@ function requestRules(
   // because a cloud network may lie behind the default route.
   const forged = ["ip saddr @devices4", ...ipv4In("saddr", cidrsOf(site.lans))];
   const refused = [
-    "iif != 0 ip saddr != @own4",
+    // NAT may have given a container the gateway's mapped address.
+    [
+      "iif != 0 ip saddr != @own4",
+      ...containers.map(({ subnet }) => `ct original ip saddr != ${formatCidr(subnet)}`),
+    ].join(" "),
     ...(uplinks.length === 0 ? [] : forged.map((match) => `iifname ${linkSet(uplinks)} ${match}`)),
     // An open connection only pauses while its network is lost: `to_exit_networks` holds its packets back.
     ...[...ipv4In("saddr", unrouted), ...ipv4In("daddr", unrouted)].map(
@@ -203,9 +238,10 @@ function requestRules(
 }
 
 /** Source NAT for packets to devices, and for packets from devices that the inner namespace translates. */
-function sourceChains({ table, links }: DeviceInput, sets: AddressSets): Chain[] {
+function sourceChains({ table, links, containers }: DeviceInput, sets: AddressSets): Chain[] {
   const { mappedForDevices } = table;
   const hasMapped = mappedForDevices.length > 0;
+  const fromHost = ["fib saddr type local", ...fromContainers(containers)];
   const mappedChains = (): Chain[] => [
     {
       name: "own_mapped_source",
@@ -213,7 +249,10 @@ function sourceChains({ table, links }: DeviceInput, sets: AddressSets): Chain[]
     },
     {
       name: "device_mapped_source",
-      rules: ["fib saddr type local jump own_mapped_source", ...mappingRules("saddr", mappedForDevices)],
+      rules: [
+        ...fromHost.map((match) => `${match} jump own_mapped_source`),
+        ...mappingRules("saddr", mappedForDevices),
+      ],
     },
   ];
   return [
@@ -226,7 +265,7 @@ function sourceChains({ table, links }: DeviceInput, sets: AddressSets): Chain[]
       // would choose.
       `iifname ${VETH_NAME} ${keepSource(4)}`,
       ...(hasMapped ? ["ip daddr @seeing_mapped4 jump device_mapped_source"] : []),
-      "fib saddr type local jump own_source",
+      ...fromHost.map((match) => `${match} jump own_source`),
       `ip saddr @own4 ${keepSource(4)}`,
     ]),
   ];

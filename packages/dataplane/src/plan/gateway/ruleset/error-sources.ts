@@ -10,6 +10,7 @@
  */
 
 import { formatAddress, type IpAddress } from "../../../base/addresses/cidr.ts";
+import { LABEL } from "../../desired/mark.ts";
 import { INNER_ADDRESS } from "../../desired/veth.ts";
 import { addressIn, type Chain, FAMILIES, FAMILY } from "../../nftables/nft-objects.ts";
 import type { Captures } from "../routing/captures.ts";
@@ -72,11 +73,29 @@ export function errorSourceChains({ captures, devices, logGroup }: ErrorSourceIn
           );
         }),
         // A logged error also passes, so that machines without a filter get errors while the data plane is stopped.
-        ...(logGroup === undefined ? [] : [`limit rate ${MOST_LOGGED} log group ${logGroup} queue-threshold 1`]),
+        ...(logGroup === undefined ? [] : [logged(logGroup)]),
       ],
     },
   ];
 }
+
+/**
+ * A machine in a masqueraded LAN may reply to the gateway and also send to the client's real address, between the same
+ * ports. Beyond the veth these packets look alike, so "too big" concerns both, but NAT makes it quote the reply. The
+ * resender therefore gets a copy from before NAT. Servers on the internet get none, because it names the client.
+ */
+export function masqueradedTooBigStep(logGroup: number): Chain {
+  const isTooBig = { 4: "icmp type destination-unreachable icmp code 4", 6: "icmpv6 type packet-too-big" };
+  return step(
+    "masqueraded_too_big",
+    FAMILIES.map(
+      (family) =>
+        `iifname ${OUR_LINKS} ${isTooBig[family]} ct label ${LABEL.masqueraded} ${FAMILY[family].ip} daddr @own${family} ${logged(logGroup)}`,
+    ),
+  );
+}
+
+const logged = (group: number): string => `limit rate ${MOST_LOGGED} log group ${group} queue-threshold 1`;
 
 /** Lets a device's traceroute show this host. The interface for devices has no address from which the kernel could answer. */
 function ownHopRule(address: IpAddress): string {

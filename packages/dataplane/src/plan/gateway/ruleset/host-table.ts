@@ -11,8 +11,9 @@ import type { LanRouter } from "../routing/lan-routers.ts";
 import type { ResolverAddresses } from "../routing/resolver-addresses.ts";
 import { lookupsFrom } from "../routing/route-lookups.ts";
 import { DEVICE_GUARD, deviceParts } from "./devices.ts";
-import { errorSourceChains } from "./error-sources.ts";
+import { errorSourceChains, masqueradedTooBigStep } from "./error-sources.ts";
 import { type ForwardChecks, forwardCheckParts } from "./forward-checks.ts";
+import { containersOf, guestParts } from "./guests.ts";
 import { internetIpv6Parts } from "./internet-ipv6.ts";
 import { lanRouterParts, type RoutedLan } from "./lan-routers.ts";
 import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.ts";
@@ -55,6 +56,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   const portForwards = inner.access?.portForwards ?? [];
   const devicePort = hasDevices ? (devicePortOf(table, config) ?? 0) : undefined;
   const devices = hasDevices ? { ownAddress: ownAddresses(table, links, 4)[0] } : undefined;
+  const containers = containersOf(table, captures, links);
   const parts: TableParts[] = [
     { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
     { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table, routes), ...deviceTunnelSteps(captures)] },
@@ -67,13 +69,16 @@ export function hostTable(ruleset: HostRuleset): TableParts {
     { sets: [], chains: stunSteps(config) },
     tunnelFragmentParts(config),
     ownNetworkParts({ table, captures, links, portForwards, exitPolicy, devicePort }),
+    guestParts(table, captures, links, containers),
   ];
+  if (inner.masqueraded.length > 0 && config.errorLogGroup !== undefined)
+    parts.push({ sets: [], chains: [masqueradedTooBigStep(config.errorLogGroup)] });
   if (hasExits) parts.push(UDP_ANSWERS, untrackedReturnParts(table.serviceExits, routes, captures));
   if (inner.masqueraded.length > 0 || hasDevices) parts.push({ sets: [], chains: [lanMasqueradeStep(site)] });
   if (config.hasInnerNamespace) parts.push(refusedDatagramParts(table, config.hostDenialLogGroup));
   const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
   if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));
-  if (hasDevices) parts.push(deviceParts({ table, site, links, config }));
+  if (hasDevices) parts.push(deviceParts({ table, site, links, containers, config }));
   if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(devicePort));
   if (ruleset.resolver !== undefined) parts.push(resolverParts(ruleset.resolver, hasDevices));
   if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);

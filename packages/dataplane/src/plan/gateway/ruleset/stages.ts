@@ -1,5 +1,5 @@
 import { type HostLink, isPlainName, vrfsOf } from "../../desired/host-links.ts";
-import { LABEL, VETH_ZONE } from "../../desired/mark.ts";
+import { BRIDGE_ZONE, LABEL, VETH_ZONE } from "../../desired/mark.ts";
 import { type Chain, type Hook, PRIORITY } from "../../nftables/nft-objects.ts";
 import { linkSet, OUR_LINKS, VETH_NAME } from "./expressions.ts";
 
@@ -80,14 +80,14 @@ export const STAGES = [
     hook: "prerouting",
     type: "filter",
     priority: PRIORITY.conntrack - 1,
-    steps: ["veth_zone"],
+    steps: ["veth_zone", "bridge_zone"],
   },
   {
     name: "prerouting_tracked",
     hook: "prerouting",
     type: "filter",
     priority: PRIORITY.conntrack + 10,
-    steps: ["device_ipv6", "own_source_forged", "tcp_answers"],
+    steps: ["device_ipv6", "own_source_forged", "tcp_answers", "masqueraded_too_big"],
     shortCuts: { segment: ["device_ipv6"], datagram: ["device_ipv6"] },
   },
   {
@@ -102,7 +102,7 @@ export const STAGES = [
     hook: "prerouting",
     type: "nat",
     priority: PRIORITY.dstnat + 10,
-    steps: ["udp_answered", "resolver_queries"],
+    steps: [BYSTANDERS, "udp_answered", "resolver_queries"],
   },
   {
     name: "prerouting_last",
@@ -110,6 +110,7 @@ export const STAGES = [
     type: "filter",
     priority: LAST,
     steps: [
+      BYSTANDERS,
       "outside",
       "veth_request",
       "veth_return",
@@ -222,7 +223,7 @@ export const STAGES = [
     hook: "postrouting",
     type: "nat",
     priority: PRIORITY.srcnat - 11,
-    steps: ["network_source", "device_own_source", "keep_source"],
+    steps: ["network_source", "device_own_source", "keep_source", "container_source"],
   },
   // Two tables have the next stage, and only one of them knows the host's addresses.
   {
@@ -292,7 +293,8 @@ export function bystanderExemptions(links: readonly HostLink[]): Exemptions {
   // In postrouting, only a bridged frame has a link-layer header but no incoming interface.
   const leaving =
     bridges.length === 0 ? [] : [`oifname ${names(bridges)} iif 0 @ll,96,16 != 0 fib saddr type != local return`];
-  return { forward: [...crossing, ...toVrf], output: toVrf, postrouting: [...leaving, ...toVrf] };
+  const prerouting = bridges.length === 0 ? [] : [`ct zone ${BRIDGE_ZONE} return`];
+  return { prerouting, forward: [...crossing, ...toVrf], output: toVrf, postrouting: [...leaving, ...toVrf] };
 }
 
 const names = (links: readonly HostLink[]): string => linkSet(links.map(({ name }) => name));
