@@ -41,15 +41,27 @@ export interface PegasusPeer {
   readonly tunnelPort?: number;
 }
 
-/** An event on the links to a peer, which one worker passes to the other workers of its host. */
-export interface LinkAlert {
-  readonly fingerprint: string;
+/**
+ * An event on the links to a peer, which one worker passes to the other workers of its host, retired or not. Workers of
+ * different releases exchange alerts as JSON, so the format may only be extended.
+ */
+export type LinkAlert = { readonly fingerprint: string } & (
+  | {
+      /**
+       * - `link_wanted`: the peer has used a reverse link for a session that another worker serves, or has new workers.
+       * - `path_doubted`: a client waits in vain, or the parent asks for a check.
+       * - `worker_died`: a retired worker has died with open connections to the peer.
+       */
+      readonly cause: "link_failed" | "link_wanted" | "path_doubted" | "worker_died";
+    }
+  /** This worker of the peer has opened a session, so its earlier sessions may be dead. */
+  | { readonly cause: "session_opened"; readonly worker: number }
   /**
-   * - `link_wanted`: the peer has used a reverse link for a session that another worker serves, or has new workers.
-   * - `path_doubted`: a client waits in vain, or the parent asks for a check.
+   * A retired worker has lost these connections, and gets no further session in which to report them. Each request is
+   * encoded as in an ABORT frame, in base64.
    */
-  readonly cause: "link_failed" | "link_wanted" | "path_doubted";
-}
+  | { readonly cause: "connections_lost"; readonly role: ServiceEnd["role"]; readonly requests: readonly string[] }
+);
 
 /** At an exit, `isOut` says that this host cannot reach the leg's networks. */
 export type PegasusService = Leg;

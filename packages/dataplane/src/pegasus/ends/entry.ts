@@ -253,7 +253,8 @@ export class Entry {
       if (!("reason" in found)) {
         stopWaiting();
         this.#splice(fd, service, found.open(request));
-      } else if (found.mayReturnSoon) this.#findMux(service, take);
+      } else if (found.mayReturnSoon && this.#options.linksOf(service.peerId) !== undefined)
+        this.#findMux(service, take);
       else {
         metrics.refuse(service, found.reason);
         reset();

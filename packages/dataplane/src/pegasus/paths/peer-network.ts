@@ -12,12 +12,14 @@ import {
 import type { Flow } from "../flows/flow.ts";
 import type { MemoryBudget } from "../flows/memory-budget.ts";
 import type { OpenRequest } from "../frames/frame.ts";
+import { decodeRequest, encodeRequest } from "../frames/request.ts";
 import type { TlsIdentity } from "../link/certificate.ts";
 import { LinkServer } from "../link/link-server.ts";
 import { systemNetwork } from "../link/system-network.ts";
 import { WaitingClients } from "../liveness/waiting-clients.ts";
 import { Keepalives } from "../peers/keepalives.ts";
 import { LinksByPeer } from "../peers/links-by-peer.ts";
+import type { HandOver } from "../peers/lost-connections.ts";
 import { isDialError, type Network } from "../peers/network.ts";
 import type { PeerLinks } from "../peers/peer-links.ts";
 import { RELAY_WORKER } from "../peers/preface.ts";
@@ -92,6 +94,12 @@ export class PeerNetwork {
     });
     // A peer's former workers keep their sessions, so nothing else shows that its new workers need reverse links.
     const offerLinks = (fingerprint: string) => this.#alert({ fingerprint, cause: "link_wanted" });
+    const handOverAs =
+      (role: PegasusService["role"]): HandOver =>
+      (fingerprint, lost) => {
+        const requests = lost.map((request) => encodeRequest(request, 0).toString("base64"));
+        options.onAlert?.({ fingerprint, cause: "connections_lost", role, requests });
+      };
     this.#served = new ServedLinks({
       clock: network.clock,
       worker,
@@ -103,6 +111,8 @@ export class PeerNetwork {
       profileFor,
       onOpen: (flow, fingerprint) => this.#receive(flow, fingerprint),
       onAbort: (request, fingerprint) => options.onAbortFromEntry?.(request, fingerprint),
+      onSession: (fingerprint, opener) => options.onAlert?.({ fingerprint, cause: "session_opened", worker: opener }),
+      handOver: handOverAs("exit"),
       onReverse: (connection) => this.#links.offer(connection),
       onLost: (fingerprint) => this.#lost(fingerprint),
       onReserveLost: offerLinks,
@@ -112,6 +122,7 @@ export class PeerNetwork {
       worker,
       memory,
       onAbort: (request, peerId) => options.onAbortFromExit?.(request, peerId),
+      handOver: handOverAs("entry"),
       onReplaced: offerLinks,
       viaRelays: ({ peerId, tlsFingerprint }) =>
         [...this.#relayClients]
@@ -150,6 +161,11 @@ export class PeerNetwork {
   /** The links to open flows on. Undefined if no entry leads to the peer. */
   linksTo(peerId: string): PeerLinks | undefined {
     return this.#links.linksTo(peerId);
+  }
+
+  /** Whether a peer can still open a client's flow here. */
+  get isServing(): boolean {
+    return this.#served.isServing;
   }
 
   get counts(): PegasusCounters["links"] {
@@ -194,10 +210,38 @@ export class PeerNetwork {
     if (!this.#isRetired) this.#packetCarriers?.apply(plan);
   }
 
-  handleAlert({ fingerprint, cause }: LinkAlert): void {
-    if (cause === "link_wanted") for (const dialer of this.#dialersTo(fingerprint)) dialer.wake();
-    else this.#keepalives.check(fingerprint);
-    if (cause === "path_doubted") this.#dialMissing(fingerprint);
+  handleAlert(alert: LinkAlert): void {
+    const { fingerprint } = alert;
+    const peer = this.#peersByFingerprint.get(fingerprint);
+    if (peer === undefined) return;
+    switch (alert.cause) {
+      case "link_wanted":
+        for (const dialer of this.#dialersTo(fingerprint)) dialer.wake();
+        return;
+      case "link_failed":
+        this.#keepalives.check(fingerprint);
+        return;
+      case "path_doubted":
+        this.#keepalives.check(fingerprint);
+        this.#dialMissing(fingerprint);
+        return;
+      case "worker_died":
+        this.#links.renew(peer.peerId);
+        return;
+      case "session_opened":
+        this.#served.endOrphans(fingerprint, alert.worker);
+        // A session that is alive may need a reverse link to show that in time.
+        if (this.#served.hasFlowsOf(fingerprint)) this.#dialMissing(fingerprint);
+        return;
+      case "connections_lost": {
+        if (this.#options.worker !== 0 || this.#isRetired) return;
+        const requests = alert.requests
+          .map((text) => decodeRequest(Buffer.from(text, "base64")))
+          .filter((request) => "source" in request);
+        if (alert.role === "entry") this.#links.addLost(peer, requests);
+        else this.#served.addLost(fingerprint, requests);
+      }
+    }
   }
 
   /** Notes that a new client needs the path to this peer. */

@@ -1,7 +1,7 @@
 import type { PegasusCounters, PegasusPeer, PegasusUplink } from "../contract.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { OpenRequest } from "../frames/frame.ts";
-import { LostConnections } from "./lost-connections.ts";
+import { type HandOver, LostConnections } from "./lost-connections.ts";
 import type { AuthenticatedSocket } from "./network.ts";
 import type { PeerLinksOptions } from "./peer-links.ts";
 import { PeerLinks } from "./peer-links.ts";
@@ -12,7 +12,8 @@ import { PeerLinks } from "./peer-links.ts";
  * idle.
  */
 export interface LinksByPeerOptions
-  extends Omit<PeerLinksOptions, "onGoaway" | "onDown" | "onAbort" | "isKept" | "lost"> {
+  extends Omit<PeerLinksOptions, "onGoaway" | "onDown" | "onAbort" | "isKept" | "onUp" | "onLost"> {
+  readonly handOver?: HandOver;
   /** Called for each connection that a peer has lost with an earlier session. */
   readonly onAbort?: (request: OpenRequest, peerId: string) => void;
   /** Called when the last link to a peer is lost. */
@@ -47,7 +48,8 @@ export class LinksByPeer {
     this.#dialIfResting(this.#peersById.get(peerId));
     const current = this.#currentByPeer.get(peerId);
     if (current?.mux !== undefined) return current;
-    return [...this.#leaving].find((links) => links.peer.peerId === peerId && links.mux !== undefined) ?? current;
+    const leaving = [...this.#leaving].filter((links) => links.peer.peerId === peerId);
+    return leaving.find((links) => links.mux !== undefined) ?? current ?? leaving.at(-1);
   }
 
   get counts(): PegasusCounters["links"] {
@@ -80,6 +82,24 @@ export class LinksByPeer {
     this.#currentByPeer.get(peerId)?.whenUp(0, () => {}, this.#peersById.size > KEPT_PEERS);
   }
 
+  /**
+   * Opens a new session with the peer. The open flows stay on the old session. The peer then checks which of this
+   * worker's earlier sessions are still alive.
+   */
+  renew(peerId: string): void {
+    const links = this.#currentByPeer.get(peerId);
+    if (links !== undefined) this.#leave(links);
+    this.#dialIfResting(this.#peersById.get(peerId));
+  }
+
+  /** Reports lost connections to the peer, soon or in the next session. */
+  addLost({ peerId, tlsFingerprint }: PegasusPeer, requests: readonly OpenRequest[]): void {
+    this.#lost.add(tlsFingerprint, requests);
+    if (this.#isRetired) this.#handOver();
+    // The links that have lost the connections may be closing because their peer has left the plan.
+    else this.#options.network.clock.after(0, () => this.#reportOnceHeard(peerId));
+  }
+
   /** Handles a reverse link. Prefers a session that has lost all its links. */
   offer(connection: AuthenticatedSocket): void {
     const { fingerprint } = connection;
@@ -92,8 +112,19 @@ export class LinksByPeer {
       return;
     }
     // Dial the peer, because it keeps offering links until this host has shown that it can dial.
-    connection.close();
-    this.#dialIfResting([...this.#peersById.values()].find((peer) => peer.tlsFingerprint === fingerprint));
+    const peer = [...this.#peersById.values()].find(({ tlsFingerprint }) => tlsFingerprint === fingerprint);
+    this.#dialIfResting(peer);
+    const dialling = peer && this.#currentByPeer.get(peer.peerId);
+    if (dialling === undefined || connection.kind === "line") {
+      connection.close();
+      return;
+    }
+    // The dial only gets a head start, because a peer behind NAT never answers it.
+    dialling.reserve.put(connection);
+    this.#options.network.clock.after(TIMERS.sharedPortAfterMs, () => {
+      const reserve = dialling.reserve.take();
+      if (reserve !== undefined) dialling.offer(reserve);
+    });
   }
 
   /** Dials no further sessions, and makes the peers offer links to the next workers. Each session closes after its last flow. */
@@ -101,12 +132,37 @@ export class LinksByPeer {
     this.#isRetired = true;
     for (const links of [...this.#currentByPeer.values()]) this.#leave(links);
     for (const links of this.#leaving) links.reserve.release();
+    this.#handOver();
   }
 
   close(reason: string): void {
     this.#isRetired = true;
     this.#cancelIdleCheck?.();
     for (const links of [...this.#currentByPeer.values(), ...this.#leaving]) this.#close(links, reason);
+  }
+
+  #handOver(): void {
+    for (const [fingerprint, requests] of this.#lost.takeAll()) this.#options.handOver?.(fingerprint, requests);
+  }
+
+  /**
+   * Reports the lost connections when the current session has answered a PING, because its link may be dead since the
+   * peer's reboot. A session without a link reports them when its next link joins.
+   */
+  #reportOnceHeard(peerId: string): void {
+    const peer = this.#peersById.get(peerId);
+    if (peer === undefined || !this.#lost.has(peer.tlsFingerprint)) return;
+    this.#dialIfResting(peer);
+    const session = this.#currentByPeer.get(peerId)?.session;
+    if (session === undefined) return;
+    const { clock } = this.#options.network;
+    const askedAt = clock.nowMs();
+    session.mux.ping();
+    clock.after(TIMERS.silenceMs, () => {
+      const isAlive = session === this.#currentByPeer.get(peerId)?.session && session.receivedAt >= askedAt;
+      if (isAlive) this.#lost.report(peer.tlsFingerprint, session.mux);
+      else this.#reportOnceHeard(peerId);
+    });
   }
 
   #dialIfResting(peer: PegasusPeer | undefined): void {
@@ -138,13 +194,13 @@ export class LinksByPeer {
       {
         ...options,
         isKept: this.#peersById.size <= KEPT_PEERS,
-        lost: this.#lost,
+        onUp: (mux) => this.#lost.report(peer.tlsFingerprint, mux),
+        onLost: (requests) => this.addLost(peer, requests),
         onAbort: (request) => onAbort?.(request, peer.peerId),
         onDown: () => onDown?.(peer.peerId),
         onGoaway: () => {
           if (this.#currentByPeer.get(peer.peerId) !== links) return;
-          this.#leave(links);
-          this.#dial(links.peer);
+          this.renew(peer.peerId);
           onReplaced?.(peer.tlsFingerprint);
         },
       },
@@ -162,7 +218,10 @@ export class LinksByPeer {
   #closeWhenIdle(links: PeerLinks): void {
     this.#options.network.clock.after(TIMERS.closingLinksPollMs, () => {
       if (!this.#leaving.has(links)) return;
-      if (links.hasFlows) this.#closeWhenIdle(links);
+      // New flows need these links until the next session is up.
+      const next = this.#currentByPeer.get(links.peer.peerId);
+      const isStandingIn = links.mux !== undefined && next !== undefined && next.mux === undefined;
+      if (links.hasFlows || isStandingIn) this.#closeWhenIdle(links);
       else this.#close(links, "its flows have ended");
     });
   }

@@ -1,6 +1,9 @@
 import { MAX_FLOWS, type Mux } from "../flows/mux.ts";
 import type { OpenRequest } from "../frames/frame.ts";
 
+/** Takes the lost connections of a retired worker, for a current worker to report. */
+export type HandOver = (fingerprint: string, requests: readonly OpenRequest[]) => void;
+
 /**
  * Remembers the connections that ended with a session, until another session with the same peer is up. If that peer has
  * rebooted, it has forgotten these connections, and its clients or servers are still waiting on them.
@@ -17,6 +20,13 @@ export class LostConnections {
 
   has(fingerprint: string): boolean {
     return this.#requestsByFingerprint.has(fingerprint);
+  }
+
+  /** Returns the connections by the peer's fingerprint, and forgets them. */
+  takeAll(): [string, readonly OpenRequest[]][] {
+    const all = [...this.#requestsByFingerprint];
+    this.#requestsByFingerprint.clear();
+    return all;
   }
 
   /** Reports the connections to the peer, and forgets them. */

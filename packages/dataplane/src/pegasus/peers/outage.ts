@@ -1,5 +1,3 @@
-import * as TIMERS from "../flows/timers.ts";
-
 /** An error may list every address and relay, so it is cut to this length. */
 const MAX_ERROR_LENGTH = 1_000;
 
@@ -7,33 +5,29 @@ const MAX_ERROR_LENGTH = 1_000;
 export class Outage {
   #since: number | undefined;
   #reason: string | undefined;
-  #isRefused = false;
+  #patienceMs = 0;
 
   get reason(): string | undefined {
     return this.#reason?.slice(0, MAX_ERROR_LENGTH);
   }
 
-  /**
-   * Whether the peer may just be out of reach for a moment. It is not if its host refuses the link's port, or if open
-   * flows have already been given up.
-   */
+  /** Whether the peer may just be out of reach for a moment. */
   mayEndSoon(nowMs: number): boolean {
-    return !this.#isRefused && nowMs - (this.#since ?? nowMs) < TIMERS.sessionResumeMs;
+    return this.#since === undefined || nowMs - this.#since < this.#patienceMs;
   }
 
   /**
    * Notes a lost link or a failed dial.
-   * @param isRefused whether the peer's host has refused the connection.
+   * @param patienceMs how long after its start an outage with this cause may still end soon.
    */
-  note(reason: string, isRefused: boolean, nowMs: number): void {
+  note(reason: string, patienceMs: number, nowMs: number): void {
     this.#since ??= nowMs;
     this.#reason = reason;
-    this.#isRefused = isRefused;
+    this.#patienceMs = patienceMs;
   }
 
   /** Notes that a link is up. */
   end(): void {
     this.#since = undefined;
-    this.#isRefused = false;
   }
 }

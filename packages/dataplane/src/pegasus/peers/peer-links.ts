@@ -28,7 +28,6 @@ import {
   twinsOf,
   withAddressFirst,
 } from "./link-slot.ts";
-import type { LostConnections } from "./lost-connections.ts";
 import type { Network } from "./network.ts";
 import { type AuthenticatedSocket, type DialError, isDialError } from "./network.ts";
 import { Outage } from "./outage.ts";
@@ -58,8 +57,10 @@ export interface PeerLinksOptions {
   readonly viaRelays?: (peer: PegasusPeer) => readonly Attempt[];
   /** Called when the last link is lost. */
   readonly onDown?: () => void;
-  /** Keeps the connections of a session that has ended, and reports them to the peer in the next session. */
-  readonly lost?: LostConnections;
+  /** Called each time that a link joins the session, if flows can be opened. */
+  readonly onUp?: (mux: Mux) => void;
+  /** Called with the connections of a session that has ended. */
+  readonly onLost?: (requests: readonly OpenRequest[]) => void;
   /** Called for each connection that the peer has lost with an earlier session. */
   readonly onAbort?: (request: OpenRequest) => void;
 }
@@ -230,8 +231,8 @@ export class PeerLinks {
       },
       onAbort: (request) => this.#options.onAbort?.(request),
       onClosed: (reason, lost) => {
-        this.#options.lost?.add(this.#peer.tlsFingerprint, lost);
         this.#replaceSession(reason);
+        if (lost.length > 0) this.#options.onLost?.(lost);
       },
     });
   }
@@ -372,7 +373,7 @@ export class PeerLinks {
     this.useUplinks(this.#uplinks);
     this.#renewal.start();
     if (this.mux === undefined) return;
-    this.#options.lost?.report(this.#peer.tlsFingerprint, this.mux);
+    this.#options.onUp?.(this.mux);
     this.#waiting.answer(this.mux);
   }
 
@@ -387,9 +388,12 @@ export class PeerLinks {
     // If only reverse links have worked, the peer's private addresses may belong to other hosts here.
     const isRefused =
       this.#address === undefined ? !this.#hasJoined && refusedAt.length > 0 : refusedAt.includes(this.#address);
+    // An address that has never answered may belong to a NAT. The peer then needs time to offer a reverse link.
+    const graceMs = this.#address === undefined ? TIMERS.reverseDialLongestMs : 0;
     if (this.#slots[at]?.state === "up" && this.openCount === 1) this.#options.onDown?.();
     this.#slots[at] = { state: "unused" };
-    if (this.openCount === 0) this.#outage.note(error, isRefused, this.#clock.nowMs());
+    if (this.openCount === 0)
+      this.#outage.note(error, isRefused ? graceMs : TIMERS.sessionResumeMs, this.#clock.nowMs());
     if (this.#uplinkBySlot[at] === undefined) return;
     const failures = this.#failuresBySlot[at] ?? 0;
     this.#failuresBySlot[at] = failures + 1;

@@ -49,6 +49,8 @@ export class ReverseDialer {
   #peerWorkers = 0;
   /** The unused links that may still be offered before a rest. */
   #offersLeft = 2 * OFFERS_PER_WORKER;
+  /** The peer's known workers that have not taken a second link since {@link wake}. Undefined if more may exist. */
+  #unserved: Set<number> | undefined;
   #isResting = false;
   #cancelWait: (() => void) | undefined;
   #cancelDial: (() => void) | undefined;
@@ -85,8 +87,10 @@ export class ReverseDialer {
 
   /** Ends a rest, because a worker of the peer may lack a link. */
   wake(): void {
+    const isSlow = this.#isResting || this.#unserved?.size === 0;
+    if (this.#peerWorkers > 0) this.#unserved = new Set(Array.from({ length: this.#peerWorkers }, (_, at) => at));
     this.#allowOffers();
-    if (this.#isResting) this.lost();
+    if (isSlow) this.lost();
   }
 
   close(): void {
@@ -150,7 +154,9 @@ export class ReverseDialer {
     else this.#retryIn(this.#backOff(profileOf(peer).links.reverseRedialLongestMs));
   }
 
-  #used({ worker, isResumed }: Preface): void {
+  #used({ worker, channel, isResumed }: Preface): void {
+    if (worker >= this.#peerWorkers) this.#unserved = undefined;
+    else if (channel > 0) this.#unserved?.delete(worker);
     const isNews = !isResumed || worker >= this.#peerWorkers;
     this.#peerWorkers = Math.max(this.#peerWorkers, worker + 1);
     if (isNews) this.#allowOffers();
@@ -163,7 +169,9 @@ export class ReverseDialer {
     const isComplete = this.#options.uplink === undefined && this.#options.stateOf?.(this.#peer) === "complete";
     if (this.#offersLeft > 0) {
       this.#offersLeft -= 1;
-      this.#retryIn(this.#backOff(TIMERS.reverseOfferLongestMs));
+      // After a hub's restart, hundreds of peers make offers at once, and the handshakes would delay its connections.
+      const isSpare = this.#unserved?.size === 0;
+      this.#retryIn(this.#backOff(isSpare ? TIMERS.reverseDialLongestMs : TIMERS.reverseOfferLongestMs));
     } else if (isComplete || this.#isUnneeded) {
       this.#retryIn(TIMERS.reverseRestMs);
       this.#isResting = true;

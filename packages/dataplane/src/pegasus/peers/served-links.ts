@@ -6,7 +6,7 @@ import type { MemoryBudget } from "../flows/memory-budget.ts";
 import { Session } from "../flows/session.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { OpenRequest } from "../frames/frame.ts";
-import { LostConnections } from "./lost-connections.ts";
+import { type HandOver, LostConnections } from "./lost-connections.ts";
 import type { AuthenticatedSocket } from "./network.ts";
 import { decodePreface, encodeReply, PREFACE_BYTES, type Preface, RELAY_WORKER } from "./preface.ts";
 
@@ -35,6 +35,9 @@ export interface ServedLinksOptions {
   onOpen(flow: Flow, fingerprint: string): void;
   /** A peer has lost a connection that it had opened in an earlier session. */
   onAbort?(request: OpenRequest, fingerprint: string): void;
+  /** A peer's worker has opened a session. The other workers of this host must call {@link ServedLinks.endOrphans}. */
+  onSession?(fingerprint: string, worker: number): void;
+  readonly handOver?: HandOver;
   /** A peer has dialled a reverse link: this host may use it as if it had dialled the peer. */
   onReverse(connection: AuthenticatedSocket): void;
   /** A link that a peer used has ended. */
@@ -47,6 +50,8 @@ export interface ServedLinksOptions {
 const MAX_LINKS_PER_PEER = 64 * MAX_CHANNELS;
 
 const ORPHANED = "the peer's worker has left it";
+
+const isWithRelay = (sessionKey: string): boolean => Number(sessionKey.split(" ")[1]) === RELAY_WORKER;
 
 /** `complete`: the peer has sessions, and each has direct links for small requests and for bulk data. */
 export type ServedState = "complete" | "relayed" | "incomplete";
@@ -79,6 +84,11 @@ export class ServedLinks {
     return [...this.#links].filter((link) => this.#sessionByLink.has(link));
   }
 
+  /** Whether a peer can still open a client's flow here. */
+  get isServing(): boolean {
+    return [...this.#sessionsByKey].some(([key, { hasLink }]) => hasLink && !isWithRelay(key));
+  }
+
   /** Closes the sessions and links of peers that have left the plan. */
   dropRemovedPeers(): void {
     const isKnown = (fingerprint = "") => this.#options.isKnown(fingerprint);
@@ -95,6 +105,18 @@ export class ServedLinks {
   retire(): void {
     this.#isRetired = true;
     for (const session of this.#sessionsByKey.values()) session.mux.goAway();
+    this.#handOver();
+  }
+
+  /** Reports lost connections to the peer, now or in its next session. */
+  addLost(fingerprint: string, requests: readonly OpenRequest[]): void {
+    this.#lost.add(fingerprint, requests);
+    if (this.#isRetired) this.#handOver();
+    else this.#reportLost(fingerprint);
+  }
+
+  #handOver(): void {
+    for (const [fingerprint, requests] of this.#lost.takeAll()) this.#options.handOver?.(fingerprint, requests);
   }
 
   close(reason: string): void {
@@ -202,11 +224,10 @@ export class ServedLinks {
    */
   #reportLost(fingerprint: string): void {
     if (!this.#lost.has(fingerprint)) return;
-    for (const [key, session] of this.#sessionsByKey) {
-      const [owner, worker] = key.split(" ");
-      if (owner === fingerprint && Number(worker) !== RELAY_WORKER && session.isUp)
+    // The newest session comes first, because the link of an older session may be dead since the peer's reboot.
+    for (const [key, session] of [...this.#sessionsByKey].reverse())
+      if (key.startsWith(`${fingerprint} `) && !isWithRelay(key) && session.isUp)
         this.#lost.report(fingerprint, session.mux);
-    }
   }
 
   /**
@@ -214,14 +235,14 @@ export class ServedLinks {
    * certificate, so a peer cannot reach another peer's sessions.
    */
   #sessionOf({ sessionId, worker, isResumed }: Preface, fingerprint: string): Session | "elsewhere" | "lost" {
-    const owner = `${fingerprint} ${worker} `;
-    const key = `${owner}${sessionId}`;
+    const key = `${fingerprint} ${worker} ${sessionId}`;
     const found = this.#sessionsByKey.get(key);
     if (found !== undefined) return found;
     const { worker: own, workers } = this.#options;
     if (worker % workers !== own || this.#isRetired) return "elsewhere";
     if (isResumed) return this.#options.hasFormerWorkers() ? "elsewhere" : "lost";
-    this.#endOrphans(owner);
+    this.endOrphans(fingerprint, worker);
+    this.#options.onSession?.(fingerprint, worker);
     // A peer that has closed an idle session before will do so again.
     const isKept = !this.#restsUntil.delete(fingerprint);
     const session: Session = new Session({
@@ -239,8 +260,7 @@ export class ServedLinks {
       onAbort: (request) => this.#options.onAbort?.(request, fingerprint),
       onClosed: (_reason, lost) => {
         this.#sessionsByKey.delete(key);
-        this.#lost.add(fingerprint, lost);
-        this.#reportLost(fingerprint);
+        this.addLost(fingerprint, lost);
       },
     });
     this.#sessionsByKey.set(key, session);
@@ -251,11 +271,11 @@ export class ServedLinks {
    * Ends the sessions of a peer's replaced worker that stay silent. After a quick reboot, such a session may still have a link that
    * is dead. A worker that still serves open flows answers the PING, or dials again in time.
    */
-  #endOrphans(owner: string): void {
+  endOrphans(fingerprint: string, worker: number): void {
     const { clock } = this.#options;
     const askedAt = clock.nowMs();
     for (const [key, session] of this.#sessionsByKey) {
-      if (!key.startsWith(owner)) continue;
+      if (!key.startsWith(`${fingerprint} ${worker} `)) continue;
       session.mux.ping();
       // If this process runs late, the answer may still be queued. Read it first.
       const endIfSilent = (): void => {

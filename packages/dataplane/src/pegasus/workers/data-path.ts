@@ -182,8 +182,8 @@ export class DataPath {
   }
 
   /**
-   * Leaves new flows to the other workers on the same ports. Resolves when the open flows have ended. Resets them after
-   * `limitMs`.
+   * Leaves new flows to the other workers on the same ports. Resolves when the open flows have ended, and the peers have
+   * left their sessions. Resets the flows after `limitMs`.
    */
   async retire(limitMs: number): Promise<void> {
     this.#entry.stopListening();
@@ -192,7 +192,7 @@ export class DataPath {
     let idleSince = performance.now();
     while (performance.now() < Math.min(until, idleSince + TIMERS.retiredIdleMs)) {
       await sleep(TIMERS.retiredPollMs);
-      if (this.#isBusy) idleSince = performance.now();
+      if (this.#isBusy || this.#network?.isServing === true) idleSince = performance.now();
     }
     await this.stop(0);
   }

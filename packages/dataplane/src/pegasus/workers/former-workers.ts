@@ -6,10 +6,10 @@ import { basename, join } from "node:path";
 import { createLineReader } from "../../base/line-reader.ts";
 import { HUNG, runsEventLoop, watchForHang } from "../../base/linux/hangs.ts";
 import { DroppedValues } from "../../base/linux/plausible.ts";
-import type { PegasusLog, PegasusPlan } from "../contract.ts";
-import { workerCountsSchema } from "../metrics/worker-counts.ts";
+import { type LinkAlert, type PegasusLog, type PegasusPlan, serviceKey } from "../contract.ts";
 import { NO_TOTALS, totalsAfterDeath, type WorkerTotals } from "../metrics/worker-totals.ts";
 import type { ToFormerWorker } from "./successor.ts";
+import { fromFormerWorkerSchema } from "./worker-message.ts";
 
 /**
  * The workers of former data planes of this host. They outlive their parent, so that an upgrade, a restart or a crash
@@ -45,12 +45,16 @@ export async function holdFormerWorkers(folder: string): Promise<void> {
 export class FormerWorkers {
   readonly #sockets = new Set<Socket>();
   readonly #totalsBySocket = new Map<Socket, WorkerTotals>();
+  readonly #takingAlerts = new WeakSet<Socket>();
+  #plan: PegasusPlan | undefined;
   readonly #log: PegasusLog;
   readonly #dropped: DroppedValues;
   /** Called when a former worker has exited and its socket is gone. */
   onEnded: () => void = () => {};
   /** Called when the last former worker has exited. */
   onAllEnded: () => void = () => {};
+  /** Called with each alert for the current workers. */
+  onAlert: (alert: LinkAlert) => void = () => {};
 
   private constructor(log: PegasusLog, dropped: DroppedValues) {
     this.#log = log;
@@ -79,7 +83,14 @@ export class FormerWorkers {
    * new workers.
    */
   apply(plan: PegasusPlan): void {
-    if (this.isServing) this.#send({ type: "plan", plan });
+    this.#plan = plan;
+    this.#send({ type: "plan", plan });
+  }
+
+  /** Passes an alert to the former workers, except the worker that has raised it. */
+  alert(alert: LinkAlert, from?: Socket): void {
+    const others = [...this.#sockets].filter((socket) => socket !== from && this.#takingAlerts.has(socket));
+    this.#send({ type: "alert", alert }, others);
   }
 
   /** Resets all flows. Resolves when the workers have exited. */
@@ -120,6 +131,7 @@ export class FormerWorkers {
     socket.on("close", () => {
       endWatch();
       this.#sockets.delete(socket);
+      this.#alertIfDied(socket);
       this.#totalsBySocket.set(socket, totalsAfterDeath(this.#totalsBySocket.get(socket) ?? NO_TOTALS));
       void rm(path, { force: true }).then(() => this.onEnded());
       if (this.isServing) return;
@@ -129,12 +141,30 @@ export class FormerWorkers {
   }
 
   #receive(socket: Socket, line: string): void {
-    const latest = this.#dropped.read("former worker", workerCountsSchema, JSON.parse(line));
-    if (latest !== undefined) this.#totalsBySocket.set(socket, { ...NO_TOTALS, latest });
+    const message = this.#dropped.read("former worker", fromFormerWorkerSchema, JSON.parse(line));
+    if (message === undefined) return;
+    if ("alert" in message) {
+      this.alert(message.alert, socket);
+      this.onAlert(message.alert);
+      return;
+    }
+    const { takesAlerts, ...latest } = message;
+    if (takesAlerts === true) this.#takingAlerts.add(socket);
+    this.#totalsBySocket.set(socket, { ...NO_TOTALS, latest });
   }
 
-  #send(message: ToFormerWorker): void {
-    for (const socket of this.#sockets) socket.write(`${JSON.stringify(message)}\n`);
+  /** Raises an alert for each exit to which a worker still had connections when it exited. */
+  #alertIfDied(socket: Socket): void {
+    const counts = this.#totalsBySocket.get(socket)?.latest.services ?? [];
+    const open = counts.filter(({ role, flowsOpen }) => role === "entry" && flowsOpen > 0);
+    const keys = new Set(open.map(serviceKey));
+    const exits = new Set(this.#plan?.services.filter((one) => keys.has(serviceKey(one))).map(({ peerId }) => peerId));
+    for (const { peerId, tlsFingerprint } of this.#plan?.peers ?? [])
+      if (exits.has(peerId)) this.onAlert({ fingerprint: tlsFingerprint, cause: "worker_died" });
+  }
+
+  #send(message: ToFormerWorker, sockets: Iterable<Socket> = this.#sockets): void {
+    for (const socket of sockets) socket.write(`${JSON.stringify(message)}\n`);
   }
 }
 

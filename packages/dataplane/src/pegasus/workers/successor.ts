@@ -1,6 +1,6 @@
 import type { Server, Socket } from "node:net";
 import { createLineReader } from "../../base/line-reader.ts";
-import type { PegasusPlan } from "../contract.ts";
+import type { LinkAlert, PegasusPlan } from "../contract.ts";
 import * as TIMERS from "../flows/timers.ts";
 import type { WorkerCounts } from "../metrics/worker-counts.ts";
 import { NO_COUNTS } from "../metrics/worker-totals.ts";
@@ -17,6 +17,7 @@ import { NO_COUNTS } from "../metrics/worker-totals.ts";
 export type ToFormerWorker =
   /** The sender's workers are listening. Leave new flows to them, and continue the open flows under this plan. */
   | { readonly type: "plan"; readonly plan: PegasusPlan }
+  | { readonly type: "alert"; readonly alert: LinkAlert }
   /** Reset all flows and exit. */
   | { readonly type: "end" };
 
@@ -43,6 +44,10 @@ export class Successors {
    */
   #aloneMs = 0;
   #aloneSince = 0;
+  /** The data plane that has sent the last plan. */
+  #controller: Socket | undefined;
+  /** The lost connections that wait for the next data plane. Other alerts would be outdated by then. */
+  readonly #unsent: LinkAlert[] = [];
 
   /** @param server listens on the worker's socket. */
   constructor(server: Server, options: SuccessorOptions) {
@@ -58,16 +63,27 @@ export class Successors {
     this.#timer = setTimeout(this.#options.onAbandoned, Math.max(0, TIMERS.successorWaitMs - this.#aloneMs));
   }
 
+  /** Passes an alert to the workers of the current data plane. */
+  alert(alert: LinkAlert): void {
+    if (this.#controller?.writable === true) this.#controller.write(`${JSON.stringify({ alert })}\n`);
+    else if (alert.cause === "connections_lost") this.#unsent.push(alert);
+  }
+
   #serve(socket: Socket): void {
     const { onMessage, counts } = this.#options;
     if (this.#dataplanes === 0) this.#aloneMs += performance.now() - this.#aloneSince;
     this.#dataplanes += 1;
     clearTimeout(this.#timer);
     const read = createLineReader((line) => {
-      this.#aloneMs = 0;
-      onMessage(JSON.parse(line) as ToFormerWorker);
+      const message = JSON.parse(line) as ToFormerWorker;
+      if (message.type === "plan") {
+        this.#aloneMs = 0;
+        this.#controller = socket;
+        for (const alert of this.#unsent.splice(0)) this.alert(alert);
+      }
+      onMessage(message);
     });
-    const sendCounts = () => socket.write(`${JSON.stringify(counts() ?? NO_COUNTS)}\n`);
+    const sendCounts = () => socket.write(`${JSON.stringify({ ...(counts() ?? NO_COUNTS), takesAlerts: true })}\n`);
     const timer = setInterval(sendCounts, TIMERS.workerCountsEveryMs).unref();
     sendCounts();
     socket.on("data", read);

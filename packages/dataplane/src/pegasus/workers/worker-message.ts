@@ -72,6 +72,23 @@ const exitReportSchema = z.object({
   lostServiceIds: z.array(z.string()).readonly(),
 });
 
+const alertSchema = z.discriminatedUnion("cause", [
+  z.object({ fingerprint: text, cause: z.enum(["link_failed", "link_wanted", "path_doubted", "worker_died"]) }),
+  z.object({ fingerprint: text, cause: z.literal("session_opened"), worker: count }),
+  z.object({
+    fingerprint: text,
+    cause: z.literal("connections_lost"),
+    role: z.enum(["entry", "exit"]),
+    requests: z.array(text).readonly(),
+  }),
+]);
+
+/** A line from a worker of a former data plane. A 0.8 worker takes no alerts: it would mistake an alert for a plan. */
+export const fromFormerWorkerSchema = z.union([
+  z.object({ alert: alertSchema }),
+  workerCountsSchema.extend({ takesAlerts: z.boolean().optional() }),
+]);
+
 export const fromWorkerSchema = z.discriminatedUnion("type", [
   /**
    * The worker runs and can create transparent sockets. `keepsRights` says why the worker still has its parent's
@@ -89,10 +106,7 @@ export const fromWorkerSchema = z.discriminatedUnion("type", [
   z.object({ type: z.literal("exits"), reports: z.array(exitReportSchema) }),
   z.object({ type: z.literal("links"), samples: z.array(linkSampleSchema), traffic: z.array(linkTrafficSchema) }),
   /** An alert to pass on to the other workers. */
-  z.object({
-    type: z.literal("alert"),
-    alert: z.object({ fingerprint: text, cause: z.enum(["link_failed", "link_wanted", "path_doubted"]) }),
-  }),
+  z.object({ type: z.literal("alert"), alert: alertSchema }),
   /** The worker could not take a measurement or write a report. */
   z.object({ type: z.literal("unreported"), reason: text }),
   z.object({ type: z.literal("use"), use: z.array(useSchema) }),

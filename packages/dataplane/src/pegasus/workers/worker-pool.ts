@@ -4,6 +4,7 @@ import type { DroppedValues } from "../../base/linux/plausible.ts";
 import type { ExitReport } from "../../plan/contract/exit-report.ts";
 import {
   type LimitedUse,
+  type LinkAlert,
   NO_PLAN,
   type PegasusCounters,
   type PegasusLog,
@@ -90,6 +91,7 @@ export class WorkerPool {
       await pool.stop(0);
       throw error;
     }
+    options.former.onAlert = (alert) => pool.#passOn(alert);
     options.former.onAllEnded = () => {
       for (const running of pool.#running()) running.notifyFormerWorkersEnded();
     };
@@ -117,7 +119,8 @@ export class WorkerPool {
   }
 
   checkLinks(fingerprint: string): void {
-    for (const worker of this.#running()) worker.alert({ fingerprint, cause: "path_doubted" });
+    const alert: LinkAlert = { fingerprint, cause: "path_doubted" };
+    for (const worker of [...this.#running(), this.#options.former]) worker.alert(alert);
   }
 
   yieldToward(fingerprints: readonly string[]): void {
@@ -170,6 +173,12 @@ export class WorkerPool {
     return this.#slots.flatMap(({ worker }) => (worker === undefined ? [] : [worker]));
   }
 
+  /** Passes an alert to the current workers, except the worker that has raised it. */
+  #passOn(alert: LinkAlert, from?: WorkerProcess): void {
+    for (const worker of this.#running()) if (worker !== from) worker.alert(alert);
+    if (alert.cause === "link_failed" || alert.cause === "path_doubted") this.#options.onDoubt(alert.fingerprint);
+  }
+
   async #applyTo(worker: WorkerProcess): Promise<void> {
     try {
       await worker.apply(this.#share());
@@ -197,8 +206,8 @@ export class WorkerPool {
     worker.onExits = this.#options.onExits;
     worker.onLinks = this.#options.onLinks;
     worker.onAlert = (alert) => {
-      for (const other of this.#running()) if (other !== worker) other.alert(alert);
-      if (alert.cause !== "link_wanted") this.#options.onDoubt(alert.fingerprint);
+      this.#options.former.alert(alert);
+      this.#passOn(alert, worker);
     };
     const startedAt = performance.now();
     void worker.exited.then((reason) => this.#handleExit(slot, reason, performance.now() - startedAt));

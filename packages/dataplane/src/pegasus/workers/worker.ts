@@ -174,7 +174,7 @@ async function start(message: Extract<ToWorker, { type: "start" }>): Promise<voi
       {
         ...options,
         onExits,
-        onAlert: (alert) => send({ type: "alert", alert }),
+        onAlert: (alert) => (process.connected ? send({ type: "alert", alert }) : successors?.alert(alert)),
         packetLog,
         hasInnerNamespace: HAS_INNER_NAMESPACE,
         hasFormerWorkers: () => hasFormerWorkers,
@@ -207,10 +207,9 @@ async function apply({ request, plan }: Extract<ToWorker, { type: "apply" }>): P
 }
 
 function receiveFromSuccessor(message: ToFormerWorker): void {
-  if (message.type === "end") {
-    void stop(0);
-    return;
-  }
+  if (message.type === "end") void stop(0);
+  if (message.type === "alert") path?.handleAlert(message.alert);
+  if (message.type !== "plan") return;
   if (!isRetired) void path?.retire(drainLimitMs).then(() => process.exit(0));
   isRetired = true;
   // If the plan cannot be applied, stop the worker, because that plan may no longer allow the open flows.

@@ -146,6 +146,27 @@ describe("reverse dials", () => {
     }
   });
 
+  test("are rare once each worker of a restarted peer has its links again", () => {
+    const channelsWanted = [0, 1];
+    const { dialer, dialsIn } = dialerFor(
+      PEER,
+      {},
+      {
+        stateOf: () => "complete",
+        serve: (_connection, used) => {
+          const channel = channelsWanted.shift();
+          if (channel !== undefined) used({ worker: 0, channel, isResumed: channel > 0 } as Preface);
+        },
+      },
+    );
+    const atFirst = dialsIn(10_000);
+    dialsIn(10 * MINUTE_MS);
+    channelsWanted.push(0, 1);
+    dialer.wake();
+    expect(dialsIn(10_000)).toBeLessThan(0.6 * atFirst);
+    expect(channelsWanted).toEqual([]);
+  });
+
   test("go on while the peer uses no link", () => {
     const { dialsIn } = dialerFor(PEER, {}, { stateOf: () => "incomplete" });
     dialsIn(HOUR_MS);

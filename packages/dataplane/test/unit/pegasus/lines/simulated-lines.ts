@@ -3,6 +3,7 @@ import { profileOf } from "../../../../src/base/path-profiles.ts";
 import type { PegasusUplink } from "../../../../src/pegasus/contract.ts";
 import type { Flow } from "../../../../src/pegasus/flows/flow.ts";
 import { MemoryBudget } from "../../../../src/pegasus/flows/memory-budget.ts";
+import type { OpenRequest } from "../../../../src/pegasus/frames/frame.ts";
 import { LinksByPeer } from "../../../../src/pegasus/peers/links-by-peer.ts";
 import type { Network } from "../../../../src/pegasus/peers/network.ts";
 import { RetryQueue } from "../../../../src/pegasus/peers/retry-queue.ts";
@@ -148,11 +149,14 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
   const expected: ((flow: Flow) => void)[] = [];
   /** The client ports of the lost connections that were reported to each side. */
   const aborted = { atEntry: [] as number[], atExit: [] as number[] };
+  /** The lost connections that each side has handed over after its retirement. */
+  const handedOver = { byEntry: [] as OpenRequest[], byExit: [] as OpenRequest[] };
   const newEntry = () =>
     new LinksByPeer({
       network: networkOf(0),
       worker: 0,
       memory: memories[0],
+      handOver: (_, requests) => handedOver.byEntry.push(...requests),
       onAbort: ({ source }) => aborted.atEntry.push(source.port),
     });
   let entry = newEntry();
@@ -166,6 +170,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     onReverse: () => {},
     profileFor: () => profileOf(options),
     onOpen: (flow) => "source" in flow.request && expected[flow.request.source.port - 1]?.(flow),
+    handOver: (_, requests) => handedOver.byExit.push(...requests),
     onAbort: ({ source }) => aborted.atExit.push(source.port),
     onLost: () => {
       for (const dialer of dialers) dialer.lost();
@@ -268,6 +273,7 @@ export function simulate(lines: readonly Line[], options: Options = {}) {
     dials,
     refusing,
     aborted,
+    handedOver,
     open,
     connect,
     talk,
