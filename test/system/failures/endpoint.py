@@ -11,6 +11,7 @@ Commands arrive on standard input, one a line:
     warm               the client uses the ports of the connecting states, so that the gateways know them
     failed SECONDS     the failure has begun. The client makes its attempts, and gives each this long
     retry              the same as reach, but the client reports its success
+    churn              the client opens short connections until `finish`, and reports each one that fails or is slow
     finish             both ends resume reading, and send a last message on each established connection
 
 The program prints "done COMMAND" after each command, and an observation as a line of JSON.
@@ -34,6 +35,9 @@ SLOW_KEEPALIVE_S = 20
 ORDER_EVERY_S = 0.25
 # Longer than the one second for which Pegasus relies on a server's last accept.
 LATER_S = 2
+CHURN_EVERY_S = 0.02
+# A restart may delay a connection for this long.
+CHURN_LIMIT_S = 40
 
 PORT = 7000
 PORT_BY_ATTEMPT = {"connecting at once": 7001, "connecting": 7002}
@@ -243,6 +247,25 @@ class Client:
             connection.settimeout(limit_s)
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             observe("requesting", "client", ask(connection, "order requesting"))
+
+    def churn(self):
+        visits = []
+        while not is_finishing.wait(CHURN_EVERY_S):
+            visits.append(spawn(self.visit))
+        for visit in visits:
+            visit.join()
+
+    def visit(self):
+        started_at = time.monotonic()
+        try:
+            with socket.create_connection((self.server, PORT), CHURN_LIMIT_S) as connection:
+                outcome = ask(connection, "hello")
+        except OSError as error:
+            outcome = outcome_of(error)
+        if outcome != "works":
+            observe("churning", "client", outcome)
+        elif time.monotonic() - started_at > LATER_S:
+            observe("churning", "client", "delayed")
 
     def retry(self):
         self.reach()

@@ -15,12 +15,12 @@ const SAMPLE: readonly FailureName[] = [
   "client/power-loss",
   "server/process-stops",
   "server/power-loss",
-  "entry/reboot",
+  "entry/reboot/after-exit-upgrade",
 ];
 const PATIENCE_S = 120;
 
 describeUnlessMissing(await missingForWorld(), "failures beside plain routing", () => {
-  test("applications notice a dead client, a stopped or dead server, and a gateway's reboot", async () => {
+  test("applications notice a dead client, a stopped or dead server, and a gateway's reboot after the other's upgrade", async () => {
     const failures = FAILURES.filter(({ name }) => SAMPLE.includes(name));
     const results = await playFailures(failures, { jobs: 2, toleranceS: PATIENCE_S, programs: [] });
     expect(results).toHaveLength(SAMPLE.length);

@@ -1,6 +1,6 @@
 /**
  * `npm run compare -- failures [WORD…]` runs the failure matrix, or the failures whose names contain one of the words,
- * such as `wan`, `server/reboot`, `host`, `exit/lan` or `reports`. It marks a fault with ✗, and a difference that the manual lists
+ * such as `wan`, `server/reboot`, `after-exit-upgrade`, `upgrades`, `host`, `exit/lan` or `reports`. It marks a fault with ✗, and a difference that the manual lists
  * with ~.
  *
  *     --all                  also prints the cells that are equal
@@ -25,6 +25,7 @@ import { playLastingEvents, reportsWitness } from "./reports/host-events.ts";
 import { REPORT_SERIES } from "./reports/rows.ts";
 import { playReportRows } from "./reports/run.ts";
 import { playFailures, type Result } from "./run.ts";
+import { playUpgrades, UPGRADES } from "./upgrades.ts";
 
 const MARKS = { equal: "=", known: "~", fault: "✗" } as const;
 
@@ -41,7 +42,7 @@ const { values, positionals: words } = parseFlags({
   allowPositionals: true,
   allowNegative: true,
 });
-const names = [...FAILURES, ...HOST_EVENTS.map(lasting), ...REPORT_SERIES].map(({ name }) => name);
+const names = [...FAILURES, ...UPGRADES, ...HOST_EVENTS.map(lasting), ...REPORT_SERIES].map(({ name }) => name);
 const unknown = words.find((word) => !names.some((name) => name.includes(word)));
 if (unknown !== undefined) refuse(`No failure has "${unknown}" in its name. There are: ${names.join(", ")}.`);
 const isChosen = ({ name }: { readonly name: string }): boolean =>
@@ -65,6 +66,11 @@ const hostOptions = {
 const found = new Set<KnownDifference>();
 const tally = { passed: 0, failed: 0 };
 await playFailures(chosen, options, printResult);
+await playUpgrades(UPGRADES.filter(isChosen), options, ({ name, faults, notes, logs }) => {
+  const hasPassed = faults.length === 0;
+  const lines = [...faults.map((text) => `${MARKS.fault} ${text}`), ...notes];
+  print(name, hasPassed, hasPassed || !values.logs ? lines : [...lines, ...logs]);
+});
 await playHostEvents(HOST_EVENTS.filter(isChosen), hostOptions, printResult);
 if (values.reports) {
   const printRow = (name: string, faults: readonly string[]) => print(name, faults.length === 0, faults);

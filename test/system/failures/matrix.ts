@@ -3,7 +3,7 @@
  * state of the connection.
  */
 
-import type { Gateway } from "@arctic/testkit/sites/sites.ts";
+import { GATEWAYS, type Gateway } from "@arctic/testkit/sites/sites.ts";
 
 /**
  * - `process-stops`: an application is killed and stays down. On a gateway, the agent and the data plane's main
@@ -25,16 +25,25 @@ const HOWS_BY_WHO = {
 
 export type Who = keyof typeof HOWS_BY_WHO;
 export type How = (typeof HOWS_BY_WHO)[Who][number];
-export type FailureName = { [W in Who]: `${W}/${(typeof HOWS_BY_WHO)[W][number]}` }[Who];
+type PlainName = { [W in Who]: `${W}/${(typeof HOWS_BY_WHO)[W][number]}` }[Who];
+export type FailureName = PlainName | `${PlainName}/after-${Gateway}-upgrade`;
 
 export interface Failure {
   readonly name: FailureName;
   readonly who: Who;
   readonly how: How;
+  /** The gateway whose data plane is replaced before the failure, so that a retired worker has the open connections. */
+  readonly upgraded?: Gateway;
 }
 
 export const FAILURES: readonly Failure[] = (Object.keys(HOWS_BY_WHO) as Who[]).flatMap((who) =>
-  HOWS_BY_WHO[who].map((how) => ({ name: `${who}/${how}` as FailureName, who, how })),
+  HOWS_BY_WHO[who].flatMap((how): Failure[] => {
+    const name = `${who}/${how}` as PlainName;
+    const afterUpgrades = GATEWAYS.map(
+      (upgraded): Failure => ({ name: `${name}/after-${upgraded}-upgrade`, who, how, upgraded }),
+    );
+    return [{ name, who, how }, ...afterUpgrades];
+  }),
 );
 
 export const isGateway = (who: Who): who is Gateway => who === "entry" || who === "exit";
@@ -54,6 +63,7 @@ export function replacesWorkers({ who, how }: Failure): boolean {
 
 /** Groups the failures that can run in the same sites at the same time. Each failure has its own client and server. */
 export function groupsOf(failures: readonly Failure[]): Failure[][] {
-  const groupOf = ({ name, who }: Failure): string => (who === "client" || who === "server" ? "endpoints" : name);
+  const groupOf = ({ name, who, upgraded }: Failure): string =>
+    who === "client" || who === "server" ? `endpoints ${upgraded}` : name;
   return [...Map.groupBy(failures, groupOf).values()];
 }

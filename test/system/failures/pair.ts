@@ -47,6 +47,12 @@ export class Pair {
     await this.#endpointByMachine.get(this.client)?.waitFor(new RegExp(`^done ${command}$`, "m"));
   }
 
+  /** Sends a command, and waits until the client has completed it. */
+  async command(command: string): Promise<void> {
+    this.send(command);
+    await this.untilDone(command);
+  }
+
   /** Starts the clock of the observations. */
   markFailure(): void {
     this.#failedAtS = nowS();

@@ -65,15 +65,27 @@ async function playGroup(failures: readonly Failure[], options: Options, newSite
     setUpSites(plainSites, plainRouters(plainSites), failures),
     setUpSites(arcticSites, cluster, failures),
   ]);
+  // The failures of a group share one upgrade, which waits until all their connections are open.
+  const opened = failures.map(() => Promise.withResolvers<void>());
+  const upgrade = Promise.all(opened.map(({ promise }) => promise)).then(async () => {
+    const gateway = failures[0]?.upgraded;
+    if (gateway !== undefined) await cluster.restartDataplane(gateway);
+  });
   const results = failures.map(async (failure, number): Promise<Result> => {
     try {
       const [routers, arctic] = (await setUp).map((sides) => sides[number]) as [Side, Side];
-      const verdicts = await play(failure, routers, arctic, options);
+      const verdicts = await play(failure, routers, arctic, options, async () => {
+        opened[number]?.resolve();
+        if (failure.upgraded !== undefined) await upgrade;
+      });
       return { kind: "compared", failure, verdicts, logs: cluster.logs() };
     } catch (error) {
       return { kind: "broken", failure, error: (error as Error).message, logs: cluster.logs() };
+    } finally {
+      opened[number]?.resolve();
     }
   });
+  await Promise.allSettled([upgrade]);
   return Promise.all(results);
 }
 
@@ -91,17 +103,25 @@ async function setUpSites(sites: Sites, gateways: Gateways, failures: readonly F
   return sides;
 }
 
-async function play(failure: Failure, routers: Side, arctic: Side, options: Options): Promise<Verdict[]> {
+/** @param onOpen runs when the established connections are open. */
+async function play(
+  failure: Failure,
+  routers: Side,
+  arctic: Side,
+  options: Options,
+  onOpen: () => Promise<void>,
+): Promise<Verdict[]> {
   const both = (step: (side: Side) => Promise<unknown>) => allOrThrow([routers, arctic].map(step));
   const cells = (): Cell[] => cellsOf(routers.pair.observations(), arctic.pair.observations());
   const programs = options.programs.filter((program) => program.failures.includes(failure.name));
 
-  await both(({ pair }) => command(pair, "reach"));
-  await both(({ pair }) => command(pair, "open_early"));
+  await both(({ pair }) => pair.command("reach"));
+  await both(({ pair }) => pair.command("open_early"));
   const idling = sleep((SLOW_KEEPALIVE.idleS - AGE_S) * 1000);
   const watchers = await allOrThrow([routers, arctic].map(({ pair }) => startPrograms(pair, programs)));
   await idling;
-  await both(({ pair }) => command(pair, "open"));
+  await both(({ pair }) => pair.command("open"));
+  await onOpen();
   await sleep(AGE_S * 1000);
   const [routersS = 0, arcticS = 0] = await allOrThrow(
     [routers, arctic].map((side, at) => fail(failure, side, watchers[at])),
@@ -155,7 +175,7 @@ async function startPrograms(pair: Pair, programs: readonly Program[]): Promise<
 /** Starts the failure and, if it is brief, also ends it. Returns the elapsed seconds. */
 async function fail(failure: Failure, side: Side, watchPrograms?: () => void): Promise<number> {
   const { pair, steps } = side;
-  await command(pair, "warm");
+  await pair.command("warm");
   await steps.begin();
   pair.markFailure();
   pair.send(`failed ${isBrief(failure) ? BRIEF_ATTEMPT_S : TIMEOUT_S}`);
@@ -170,9 +190,4 @@ async function fail(failure: Failure, side: Side, watchPrograms?: () => void): P
 async function recover({ pair, steps }: Side): Promise<void> {
   await steps.end?.();
   pair.send("retry");
-}
-
-async function command(pair: Pair, name: string): Promise<void> {
-  pair.send(name);
-  await pair.untilDone(name);
 }

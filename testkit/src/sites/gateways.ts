@@ -12,6 +12,8 @@ export interface Gateways {
   start(gateway: Gateway): Promise<void>;
   /** Kills the processes that `start` has started, but not their children. */
   killMainProcesses(gateway: Gateway): Promise<void>;
+  /** Replaces a gateway's data plane, as an upgrade does. The former workers keep their connections. */
+  restartDataplane(gateway: Gateway): Promise<void>;
   /** Does what a routing protocol would do after a gateway's uplink gets a new address. */
   reroute(gateway: Gateway, address: string): Promise<void>;
   /** The output of the gateways' programs. */
@@ -21,6 +23,8 @@ export interface Gateways {
 export interface Cluster extends Gateways {
   /** Starts the gateways' programs for the first time, and forms a cluster without networks. */
   form(): Promise<void>;
+  /** Adds the LANs to the cluster that `form` has made, and allows all traffic between them. */
+  allowAll(): Promise<void>;
   /** Runs the CLI on a gateway, and returns its output. Throws if the command fails. */
   arctic(gateway: Gateway, words: string): Promise<string>;
 }
@@ -39,6 +43,7 @@ export function plainRouters(sites: Sites, networksOf = (gateway: Gateway) => [`
     },
     start: async () => {},
     killMainProcesses: async () => {},
+    restartDataplane: async () => {},
     reroute,
     logs: () => [],
   };
@@ -69,19 +74,24 @@ export function arcticGateways(sites: Sites, checkout?: string, settings?: Setti
     // The entry joins, because it may be behind NAT.
     await launcher.form(["exit", "entry"], arctic, () => `https://127.0.0.1:${AGENT_PORT}`);
   };
+  const allowAll = async (): Promise<void> => {
+    // On a long path, the entry's name reaches the exit after `join` has returned.
+    await poll(30_000, async () => ((await arctic("exit", "peers list")).includes("entry") ? undefined : "no entry"));
+    for (const gateway of GATEWAYS) await arctic("exit", `networks add ${LANS[gateway]}.0/24 --peer ${gateway}`);
+    await arctic("exit", "access allow --name mesh --from all --to all");
+  };
   return {
     form,
+    allowAll,
     arctic,
-    connect: async () => {
-      await form();
-      // On a long path, the entry's name reaches the exit after `join` has returned.
-      await poll(30_000, async () => ((await arctic("exit", "peers list")).includes("entry") ? undefined : "no entry"));
-      for (const gateway of GATEWAYS) await arctic("exit", `networks add ${LANS[gateway]}.0/24 --peer ${gateway}`);
-      await arctic("exit", "access allow --name mesh --from all --to all");
-    },
+    connect: () => form().then(allowAll),
     start: (gateway) => launcher.startHost(gateway),
     killMainProcesses: async (gateway) => {
       for (const program of PROGRAMS) launcher.process(gateway, program).process.kill("SIGKILL");
+    },
+    restartDataplane: async (gateway) => {
+      await launcher.process(gateway, "arctic-dataplane").end("SIGTERM", 30_000);
+      await launcher.start(gateway, "arctic-dataplane");
     },
     reroute: async () => {},
     logs: () => launcher.logs(),
