@@ -6,7 +6,8 @@ import type { Runtime } from "./runtime.ts";
 
 /** Where the programs are installed on a host. */
 export const LIBRARY = "/usr/lib/arctic";
-const NODE = `${LIBRARY}/node`;
+/** SELinux on Fedora and RHEL lets a service's Node compile code only if Node lies in a `bin` folder. */
+const NODE = "bin/node";
 const LAUNCHER = "main.js";
 
 /** The entry file of each program, relative to `LIBRARY`. */
@@ -22,8 +23,9 @@ export async function writePrograms(library: string, runtime: Runtime): Promise<
     mkdirSync(join(library, name, "dist"), { recursive: true });
     copyFileSync(packageFile(name, "package.json"), join(library, name, "package.json"));
   }
-  copyFileSync(runtime.node, join(library, "node"));
-  chmodSync(join(library, "node"), 0o755);
+  mkdirSync(join(library, "bin"), { recursive: true });
+  copyFileSync(runtime.node, join(library, NODE));
+  chmodSync(join(library, NODE), 0o755);
 
   // The CLI's build already bundles its dependencies.
   cpSync(packageFile("cli", "dist"), join(library, "cli", "dist"), { recursive: true });
@@ -83,7 +85,7 @@ function koffiFor({ koffi }: Runtime): Plugin {
 /** Changes a program's shebang line so that it starts the packaged Node. */
 function useOwnNode(path: string): void {
   const text = readFileSync(path, "utf8");
-  const own = text.replace(/^#!\/usr\/bin\/env (-S )?node/, `#!/usr/bin/env -S ${NODE}`);
+  const own = text.replace(/^#!\/usr\/bin\/env (-S )?node/, `#!/usr/bin/env -S ${LIBRARY}/${NODE}`);
   if (own === text) throw new Error(`${path} does not begin with #!/usr/bin/env node`);
   writeFileSync(path, own);
   chmodSync(path, 0o755);

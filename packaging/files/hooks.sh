@@ -31,7 +31,7 @@ make_user() {
 
 # Node compiles code while it runs. Debian's SELinux policy lets a user's program do that only with this label.
 label_node() {
-  [ ! -e /sys/fs/selinux/enforce ] || chcon -t unconfined_execmem_exec_t /usr/lib/arctic/node 2>/dev/null || true
+  [ ! -e /sys/fs/selinux/enforce ] || chcon -t unconfined_execmem_exec_t /usr/lib/arctic/bin/node 2>/dev/null || true
 }
 
 # Backs up the agent's state, since a newer agent may change its format. Exits if that fails. An earlier backup stays
@@ -133,7 +133,8 @@ stop_for_good() {
 # keep_guard FOLDER: loads the boot table in FOLDER, now and at each boot.
 keep_guard() {
   cp -p "$1"/* "$dataplane_state"
-  nft -f "$dataplane_state/boot.nft" || echo "arctic: could not load $dataplane_state/boot.nft" >&2
+  # SELinux may not let nft read the file itself.
+  cat "$dataplane_state/boot.nft" | nft -f - || echo "arctic: could not load $dataplane_state/boot.nft" >&2
   nft delete table inet arctic_removing || true
   if systemd_runs; then
     cp /usr/lib/systemd/system/arctic-boot-table.service "$kept_boot_unit"

@@ -18,7 +18,7 @@ case "${1:-install}" in
       exit 1
     fi
     files=$(dirname "$0")/files
-    if ldd "$files/usr/lib/arctic/node" 2>/dev/null | grep 'not found' >&2; then
+    if ldd "$files/usr/lib/arctic/bin/node" 2>/dev/null | grep 'not found' >&2; then
       echo "install.sh: this host lacks these libraries, which Node needs. Install libatomic and libstdc++ first (libatomic1 and libstdc++6 on Debian)." >&2
       exit 1
     fi
