@@ -40,6 +40,8 @@ CHURN_EVERY_S = 0.02
 CHURN_LIMIT_S = 40
 
 PORT = 7000
+# Each of these ports is used so seldom that its clients wait for the exit to connect.
+RARE_PORTS = range(7100, 7160)
 PORT_BY_ATTEMPT = {"connecting at once": 7001, "connecting": 7002}
 
 # What the client and the server do in each established state.
@@ -250,15 +252,16 @@ class Client:
 
     def churn(self):
         visits = []
+        ports = itertools.cycle(port for rare in RARE_PORTS for port in (PORT, rare))
         while not is_finishing.wait(CHURN_EVERY_S):
-            visits.append(spawn(self.visit))
+            visits.append(spawn(self.visit, next(ports)))
         for visit in visits:
             visit.join()
 
-    def visit(self):
+    def visit(self, port):
         started_at = time.monotonic()
         try:
-            with socket.create_connection((self.server, PORT), CHURN_LIMIT_S) as connection:
+            with socket.create_connection((self.server, port), CHURN_LIMIT_S) as connection:
                 outcome = ask(connection, "hello")
         except OSError as error:
             outcome = outcome_of(error)
@@ -284,7 +287,7 @@ def obey(client, command, *arguments):
 
 def main(end, server=None):
     if end == "server":
-        for port in (PORT, *PORT_BY_ATTEMPT.values()):
+        for port in (PORT, *PORT_BY_ATTEMPT.values(), *RARE_PORTS):
             spawn(serve, socket.create_server(("", port)))
     client = Client(server) if end == "client" else None
     say("done start")

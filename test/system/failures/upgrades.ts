@@ -5,17 +5,18 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { arcticGateways } from "@arctic/testkit/sites/gateways.ts";
 import { allOrThrow, inParallel } from "@arctic/testkit/sites/jobs.ts";
-import { GATEWAYS, type Gateway, type Sites, shell, wireUp } from "@arctic/testkit/sites/sites.ts";
+import { emulateUplink, GATEWAYS, type Gateway, type Sites, shell, wireUp } from "@arctic/testkit/sites/sites.ts";
 import { Pair } from "./pair.ts";
 import type { Options } from "./run.ts";
 
 /**
  * - `direct`: each gateway can dial the other.
+ * - `long`: the same, over a long path, so that some clients wait for the exit while the new workers take over.
  * - `drops`, `rejects`: a NAT router ignores or refuses each dial to the other gateway, which is a branch.
  * - `slow`: like `rejects`, and the branch's dials get through only some seconds after the restart. A hub with hundreds
  *   of branches answers that late.
  */
-const PATHS = ["direct", "drops", "rejects", "slow"] as const;
+const PATHS = ["direct", "long", "drops", "rejects", "slow"] as const;
 
 export interface Upgrade {
   readonly name: string;
@@ -38,6 +39,7 @@ export const UPGRADES: readonly Upgrade[] = GATEWAYS.flatMap((hub) =>
 const SLOW_S = 7;
 /** Longer than an idle retired worker lives. */
 const SETTLE_S = 7;
+const LONG_LINE = { roundTripMs: 200, lossPercent: 0, downMbit: 100, upMbit: 100, queueMs: 50 };
 const SYN = "tcp flags syn / syn,ack";
 
 export async function playUpgrades(
@@ -46,7 +48,7 @@ export async function playUpgrades(
   onResult: (result: UpgradeResult) => void,
 ): Promise<void> {
   await inParallel(upgrades, jobs, async (upgrade, newSites) => {
-    onResult(await play(upgrade, await newSites(1), checkout));
+    onResult(await play(upgrade, await newSites(1, ["line"]), checkout));
   });
 }
 
@@ -58,10 +60,12 @@ async function play({ name, hub, path }: Upgrade, sites: Sites, checkout: string
     nft(`add chain ip isp ${chain} { type filter hook forward priority 0; }; add rule ip isp ${chain} ${rule}`);
   try {
     await wireUp(sites, 1);
+    if (path === "long") await emulateUplink(sites, LONG_LINE);
     await allOrThrow([pair.startEndpoint(pair.client), pair.startEndpoint(pair.server), cluster.form()]);
     await nft("add table ip isp; add counter ip isp futile");
     const verdict = path === "drops" ? "drop" : "reject with tcp reset";
-    if (path !== "direct") await addChain("branch", `iifname wan-${hub} ${SYN} counter name futile ${verdict}`);
+    if (path !== "direct" && path !== "long")
+      await addChain("branch", `iifname wan-${hub} ${SYN} counter name futile ${verdict}`);
     await cluster.allowAll();
     await pair.command("open");
 

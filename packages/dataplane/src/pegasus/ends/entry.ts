@@ -126,8 +126,9 @@ export class Entry {
     this.#connectedListeners = await this.#servers.open(
       capturePort,
       Object.values(connectedListener(log.group)),
-      (fd, opening) => {
-        if (!this.#connectFirst.take(fd, opening)) resetSocket(fd);
+      (fd, opening, port) => {
+        // A retired worker may have made the attempt, and reinjected its SYN after the kernel's rules had changed.
+        if (!this.#connectFirst.take(fd, opening)) this.#takeUnannounced(fd, opening, port);
       },
     );
     receivePackets(log.fd, (packet) => {
@@ -145,6 +146,11 @@ export class Entry {
   /** The client of each flow, and the flow's bytes that are buffered in this worker. */
   *waitingBytes(): Generator<{ readonly client: IpAddress; readonly bytes: number }> {
     for (const { client, open } of this.#flows) yield { client, bytes: open?.waitingBytes ?? 0 };
+  }
+
+  /** Whether a client waits for the answer to its SYN. */
+  get hasAttempts(): boolean {
+    return this.#connectFirst.hasPending;
   }
 
   get flowCount(): number {
@@ -203,7 +209,11 @@ export class Entry {
 
   #take(fd: number, opening: Opening, port: number): void {
     this.#acceptConnected();
-    if (this.#connectFirst.take(fd, opening)) return;
+    if (!this.#connectFirst.take(fd, opening)) this.#takeUnannounced(fd, opening, port);
+  }
+
+  /** Carries or refuses a connection for which this worker has no attempt. */
+  #takeUnannounced(fd: number, opening: Opening, port: number): void {
     const { source, destination } = opening;
     const services = this.#routes.servicesFor(opening, port);
     const { metrics } = this.#options;

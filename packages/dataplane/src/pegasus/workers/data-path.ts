@@ -192,7 +192,7 @@ export class DataPath {
     let idleSince = performance.now();
     while (performance.now() < Math.min(until, idleSince + TIMERS.retiredIdleMs)) {
       await sleep(TIMERS.retiredPollMs);
-      if (this.#isBusy || this.#network?.isServing === true) idleSince = performance.now();
+      if (this.#isBusy || this.#entry.hasAttempts || this.#network?.isServing === true) idleSince = performance.now();
     }
     await this.stop(0);
   }
