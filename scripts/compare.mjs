@@ -10,11 +10,11 @@ import { withTestFolder } from "./support/test-folder.mjs";
  * results. With `failures` as the first argument, it compares how applications experience failures. With `reports`, it
  * compares Arctic's reports with seeded faults. With `sockets`, it compares how connections open and end. With
  * `imports`, it compares imported WireGuard servers with their originals. With `layouts`, it checks that every machine
- * of the sites that people have is served alike.
+ * of the sites that people have is served alike. With `names`, it compares a site's DNS answers with those before Arctic.
  */
 await main(async () => {
   const words = process.argv.slice(2);
-  const folder = ["failures", "imports", "layouts", "reports", "sockets"].includes(words[0])
+  const folder = ["failures", "imports", "layouts", "names", "reports", "sockets"].includes(words[0])
     ? words.shift()
     : "gateway";
   await setup({ debian: process.getuid?.() === 0 ? packagesOf(folder, words) : [] });

@@ -28,6 +28,7 @@ export const gatewayPackages = [
   "conntrack",
   "ufw",
   "bind9-dnsutils",
+  "unbound",
   "traceroute",
   "python3-pyftpdlib",
   "dbus-daemon",

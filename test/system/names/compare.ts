@@ -1,0 +1,92 @@
+/**
+ * Compares the answers at a site with those of the servers that it asked before Arctic. No answer for an internal name
+ * may lead to a published address. Every other name must get the answer that it got before.
+ */
+import type { PlanResolver } from "@arctic/dataplane";
+import { DIRECTORY, FORWARDED, isWithin, PUBLISHED_ADDRESS, type Question, type Scenario } from "./scenarios.ts";
+import { type Place, PROVIDER, type Site } from "./site.ts";
+
+interface Answer {
+  readonly status: string;
+  readonly records: readonly { readonly name: string; readonly type: string; readonly data: string }[];
+}
+
+/** Returns the differences as human-readable text. */
+export async function compareNames(site: Site, scenario: Scenario): Promise<string[]> {
+  const { questions } = scenario;
+  const server = await site.play(scenario);
+  const before = await ask(site, "gateway", questions, ({ name }) =>
+    isWithin(name, FORWARDED) || name.endsWith(".arpa") ? DIRECTORY : PROVIDER,
+  );
+  const differences = new Set<string>();
+  // The second round finds what the first has left in the caches.
+  for (let round = 0; round < 2 && differences.size === 0; round += 1) {
+    const after = await ask(site, "lan", questions, () => server);
+    for (const [at, question] of questions.entries()) {
+      const problem = problemOf(scenario, question, before[at] as Answer, after[at] as Answer);
+      if (problem !== undefined) differences.add(`${question.name} ${question.type} ${problem}`);
+    }
+  }
+  return [...differences].sort();
+}
+
+/** @throws Error if a query gets no response. */
+async function ask(
+  { world }: Site,
+  place: Place,
+  questions: readonly Question[],
+  serverOf: (question: Question) => string,
+): Promise<Answer[]> {
+  const lines = questions.map((one) => `@${serverOf(one)} ${one.name} ${one.type}\n`);
+  const file = await world.file("questions", lines.join(""));
+  const output = await world.inside(place, "dig", "+nocookie", "+noall", "+comments", "+answer", "-f", file);
+  const replies = output.split(";; Got answer:").slice(1);
+  if (replies.length !== questions.length)
+    throw new Error(`${replies.length} of ${questions.length} queries are answered`);
+  return replies.map((reply) => ({
+    status: /status: (\w+)/.exec(reply)?.[1] ?? "",
+    records: [...reply.matchAll(/^([^;\s]\S*)\.\s+\d+\s+IN\s+(\w+)\s+(.*)$/gm)].map(
+      ([, name = "", type = "", data = ""]) => ({ name, type, data }),
+    ),
+  }));
+}
+
+function problemOf({ plan, cache }: Scenario, question: Question, before: Answer, after: Answer): string | undefined {
+  const { name, type } = question;
+  const unless = (expected: string, seen: string): string | undefined =>
+    seen === expected ? undefined : `gives ${textOf(after)}, not ${expected}`;
+  const isInternal = (other: string): boolean => addressesOf(plan, other.replace(/^(_[^.]+\.)+/, "")) !== undefined;
+  const leaks = after.records.some(
+    (record) => isInternal(record.name) && (record.type === "CNAME" || PUBLISHED_ADDRESS.test(record.data)),
+  );
+  if (leaks) return `leads an internal name to its published address: ${textOf(after)}`;
+  if (isInternal(name)) {
+    if (type === "MX" || type === "TXT")
+      return unless(dataOf({ ...before, status: "NOERROR" }, type), dataOf(after, type));
+    const own = (addressesOf(plan, name) ?? []).filter((address) => type === (address.includes(":") ? "AAAA" : "A"));
+    return type === "ANY"
+      ? unless("NOERROR", after.status)
+      : unless(["NOERROR", ...own].join(" "), dataOf(after, type));
+  }
+  // A server answers ANY with whatever it has cached (RFC 8482).
+  if (type === "ANY") return undefined;
+  // A cache would store the rest of the chain under the internal name, so only the chain's result can stay.
+  const passesInternal = before.records.some(
+    (record) => record.type === "CNAME" && isInternal(record.data.slice(0, -1)),
+  );
+  if (passesInternal || (type === "CNAME" && cache !== "no cache"))
+    return type === "CNAME" ? unless(before.status, after.status) : unless(dataOf(before, type), dataOf(after, type));
+  return unless(textOf(before), textOf(after));
+}
+
+function addressesOf({ domain, records, aliases = [] }: PlanResolver, name: string): readonly string[] | undefined {
+  const own = [...records.map((one) => ({ ...one, name: `${one.name}.${domain}` })), ...aliases];
+  return own.find((one) => one.name === name || (one.name.startsWith("*.") && name.endsWith(one.name.slice(1))))
+    ?.addresses;
+}
+
+const textOf = ({ status, records }: Answer): string =>
+  [status, ...records.map(({ name, type, data }) => `${name} ${type} ${data}`).sort()].join(", ");
+
+const dataOf = ({ status, records }: Answer, type: string): string =>
+  [status, ...records.flatMap((record) => (record.type === type ? record.data : [])).sort()].join(" ");
