@@ -28,6 +28,8 @@ export default defineConfig(() => {
       },
       dts: true,
     },
+    // One file without shared chunks, because the data plane recognizes a build by this file's hash.
+    { ...common, entry: { "dns-proxy": "src/resolver/proxy/main.ts" } },
     {
       ...common,
       entry: { main: "src/main.ts", "pegasus-worker": "src/pegasus/workers/worker.ts" },

@@ -32,7 +32,7 @@ describe("core", () => {
 describe("restricted APIs", () => {
   it("sockets are opened by the transports, the API's server and client, Pegasus, the control socket, the tunnel, the probes of uplinks and traces, the resolver, and a store's lock", () => {
     const places =
-      /^packages\/(agent\/src\/(base\/transport\/|api\/http\/server\.ts)|client\/src\/http\/opening\.ts|dataplane\/src\/(pegasus\/|program\/control\/|tempest\/|paths\/uplinks\/|resolver\/responders\.ts|monitoring\/diagnose\/client-probes\.ts)|host\/src\/store\/file-lock\.ts)/;
+      /^packages\/(agent\/src\/(base\/transport\/|api\/http\/server\.ts)|client\/src\/http\/opening\.ts|dataplane\/src\/(pegasus\/|program\/control\/|tempest\/|paths\/uplinks\/|resolver\/proxy\/|monitoring\/diagnose\/client-probes\.ts)|host\/src\/store\/file-lock\.ts)/;
     const opening =
       /import \{[^}]*\b(connect|createConnection|createServer|createSocket|Server|Socket)\b[^}]*\} from "node:(net|tls|dgram)"/;
     const opened = PACKAGES.flatMap((name) => filesUsing(name, opening));

@@ -6,7 +6,7 @@ export const RESOLVER_FAULTS = {
     no_program: () =>
       "it resolves no names, because dnsmasq is not installed: install the package dnsmasq-base (dnsmasq on Fedora and RHEL)",
     not_started: ({ error }: Facts<"error">) =>
-      `it resolves no names, because dnsmasq does not start (${error}): remove the cause, and Arctic starts dnsmasq again`,
+      `it resolves no names, because its resolver does not start (${error}): remove the cause, and Arctic starts it again`,
     wrong_answer: ({ server }: Facts<"server">) =>
       `it does not resolve the cluster's names at ${server}: check that no firewall blocks port 61053 on the host, and that AppArmor or SELinux lets dnsmasq read its files`,
     upstreams_fail: ({ servers }: Facts<"servers">) =>

@@ -13,7 +13,7 @@ import {
 import { removeTable } from "../paths/uplinks/quick-table.ts";
 import { endWorkers } from "../pegasus/workers/start-pegasus.ts";
 import { DEVICE_LINK, REPAIR_TABLE, UPLINKS_TABLE } from "../plan/desired/names.ts";
-import { removeDnsmasqRemains } from "../resolver/dnsmasq.ts";
+import { removeDaemons } from "../resolver/daemon.ts";
 import { RESOLVER_FILE } from "../resolver/resolver.ts";
 import { DEVICE_ENDPOINTS_FILE, DEVICE_KEY_FILE, PRESHARED_KEYS_FILE } from "../tempest/device-tunnel.ts";
 import { DEVICE_HANDSHAKES_FILE } from "../tempest/handshake-log.ts";
@@ -27,7 +27,7 @@ import { UserspaceWireguard } from "../tempest/userspace-wireguard.ts";
 export async function removeEverything(access: HostAccess): Promise<void> {
   const { state, runner, host, log } = access;
   await endWorkers(join(state.path, PEGASUS_FOLDER), log);
-  await removeDnsmasqRemains();
+  await removeDaemons();
   const place = { name: host.tunnelInterface, runner, inner: access.inner };
   const wireguard = new UserspaceWireguard({ ...place, onLost: () => {} });
   const tunnelKey = () => ({ privateKey: new Uint8Array(32), publicKey: "" });

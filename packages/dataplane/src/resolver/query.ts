@@ -1,43 +1,37 @@
-/** Sends the resolver's own DNS queries. */
+/** Sends the resolver's own DNS queries, over the same code as the clients' queries. */
 
-import { Resolver } from "node:dns/promises";
+import { formatAddress } from "@arctic/core/cidr";
 import { QUERY_TIMING } from "../base/timing/resolver.ts";
 import type { Lookup, LookupRequest } from "../plan/contract/lookup.ts";
-import { RESOLVER_PORT } from "../plan/contract/resolver.ts";
+import { DNS_PORT, RESOLVER_PORT } from "../plan/contract/resolver.ts";
 import type { Probe } from "./canary-probes.ts";
 import { CANARY_ADDRESS } from "./configuration.ts";
+import { exchange } from "./proxy/exchange.ts";
+import { CLASS_IN, encode, FLAG, type Message, nameOf, RCODE, rcodeOf, readName, TYPE } from "./proxy/message.ts";
 
-/** Any other error of `node:dns` stands for a response that cannot be used. */
-const STATUS_BY_ERROR: Readonly<Record<string, Lookup["status"]>> = {
-  ENODATA: "NOERROR",
-  ENOTFOUND: "NXDOMAIN",
-  EREFUSED: "REFUSED",
-  ETIMEOUT: "no_answer",
-  ECANCELLED: "no_answer",
-  ECONNREFUSED: "no_answer",
+/** Any other code stands for a response that cannot be used. */
+const STATUS_BY_RCODE: Readonly<Record<number, Lookup["status"]>> = {
+  [RCODE.NOERROR]: "NOERROR",
+  [RCODE.NXDOMAIN]: "NXDOMAIN",
+  [RCODE.REFUSED]: "REFUSED",
 };
 
 /**
  * Never throws.
- * @param server an address, or `ADDRESS:PORT`.
+ * @param server an address, or `IPV4:PORT`.
  */
-export async function query(server: string, { name, type }: LookupRequest): Promise<Lookup> {
+export async function query(server: string, { name, type = "A" }: LookupRequest): Promise<Lookup> {
   const startedAt = performance.now();
-  const result = (status: Lookup["status"], addresses: string[]): Lookup => ({
-    status,
+  const reply = await ask(server, name, TYPE[type]);
+  const family = type === "A" ? 4 : 6;
+  const addresses = (reply?.answers ?? [])
+    .filter((record) => record.type === TYPE[type] && record.data.length === (family === 4 ? 4 : 16))
+    .map(({ data }) => formatAddress({ family, value: BigInt(`0x${data.toString("hex")}`) }));
+  return {
+    status: reply === undefined ? "no_answer" : (STATUS_BY_RCODE[rcodeOf(reply)] ?? "SERVFAIL"),
     addresses,
     elapsed_ms: Math.round((performance.now() - startedAt) * 10) / 10,
-  });
-  const resolver = new Resolver({ timeout: QUERY_TIMING.retryAfterMs, tries: 3 });
-  const timer = setTimeout(() => resolver.cancel(), QUERY_TIMING.limitMs);
-  try {
-    resolver.setServers([server]);
-    return result("NOERROR", await (type === "AAAA" ? resolver.resolve6(name) : resolver.resolve4(name)));
-  } catch (error) {
-    return result(STATUS_BY_ERROR[(error as NodeJS.ErrnoException).code ?? ""] ?? "SERVFAIL", []);
-  } finally {
-    clearTimeout(timer);
-  }
+  };
 }
 
 /** Asks for a probe's canary. Never throws. */
@@ -54,11 +48,19 @@ export async function sendProbe({ server, canary, orZone }: Probe): Promise<Look
 
 /** Returns the mailbox in the zone's SOA record. Unlike the primary server's name, it is the same at all of a directory's servers. */
 async function authorityOf(server: string, zone: string): Promise<string | undefined> {
-  try {
-    const resolver = new Resolver({ timeout: QUERY_TIMING.retryAfterMs, tries: 2 });
-    resolver.setServers([server]);
-    return (await resolver.resolveSoa(zone)).hostmaster;
-  } catch {
-    return undefined;
-  }
+  const data = (await ask(server, zone, TYPE.SOA))?.answers.find(({ type }) => type === TYPE.SOA)?.data;
+  return data?.length ? readName(data, readName(data, 0).end).name.text : undefined;
+}
+
+/** Sends the query twice if necessary, and repeats it over TCP if the reply is truncated. */
+async function ask(server: string, name: string, type: number): Promise<Message | undefined> {
+  const [, address = server, port = DNS_PORT] = /^([\d.]+):(\d+)$/.exec(server) ?? [];
+  const question = { name: nameOf(name), type, class: CLASS_IN };
+  const message = { id: 0, flags: FLAG.RD, question, answers: [], authorities: [], additionals: [] };
+  const send = async (transport: "udp" | "tcp", limitMs: number): Promise<Message | undefined> =>
+    (await exchange({ address, port: Number(port), transport }, { message, packet: encode(message) }, limitMs))
+      ?.message;
+  const { retryAfterMs, limitMs } = QUERY_TIMING;
+  const reply = (await send("udp", retryAfterMs)) ?? (await send("udp", limitMs - retryAfterMs));
+  return reply !== undefined && reply.flags & FLAG.TC ? send("tcp", retryAfterMs) : reply;
 }

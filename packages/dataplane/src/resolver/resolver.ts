@@ -1,4 +1,4 @@
-/** The gateway's DNS resolver: keeps dnsmasq in step with the plan and the host, and reports the resolver's faults. */
+/** The gateway's DNS resolver: keeps its processes in step with the plan and the host, and reports the resolver's faults. */
 
 import { randomBytes } from "node:crypto";
 import { isIP } from "node:net";
@@ -24,13 +24,13 @@ import { FAMILIES } from "../plan/nftables/nft-objects.ts";
 import type { Probe } from "./canary-probes.ts";
 import { CanaryProbes } from "./canary-probes.ts";
 import { canaryIn } from "./configuration.ts";
-import { removeDnsmasqRemains } from "./dnsmasq.ts";
-import { DnsmasqGroup } from "./dnsmasq-group.ts";
+import { removeDaemons } from "./daemon.ts";
+import { DaemonGroup } from "./daemon-group.ts";
 import { type Forwarding, forwardingOf, type ReverseCheck, upstreamProbes } from "./forwarders.ts";
 import type { Question } from "./health.ts";
 import { faultsFrom, questionsFor } from "./health.ts";
 import { query, sendProbe } from "./query.ts";
-import { readHostResolvers } from "./upstreams.ts";
+import { readHostResolvers, withInterfaceName } from "./upstreams.ts";
 
 export const RESOLVER_FILE = "resolver.json";
 
@@ -77,7 +77,7 @@ export class Resolver {
   /** A former data plane may have left processes, too. */
   #mayHaveProcesses = true;
   #wanted: Wanted | undefined;
-  #running: { readonly group: DnsmasqGroup; readonly timer: NodeJS.Timeout } | undefined;
+  #running: { readonly group: DaemonGroup; readonly timer: NodeJS.Timeout } | undefined;
   #upstreams: readonly string[] = [];
   /** The first of the host's resolvers, if all of them forward back to this resolver. */
   #loopingUpstream: string | undefined;
@@ -114,7 +114,7 @@ export class Resolver {
     await this.#update();
   }
 
-  /** Call it before the kernel gets a plan without a resolver. With `leavesRunning`, dnsmasq keeps answering. */
+  /** Call it before the kernel gets a plan without a resolver. With `leavesRunning`, the resolver keeps answering. */
   async stop(leavesRunning = false): Promise<void> {
     if (leavesRunning) this.#mayHaveProcesses = false;
     this.#wanted = undefined;
@@ -174,7 +174,7 @@ export class Resolver {
     const { plan, forwarding, served, taken, routers } = wanted;
     const { runner, log, host } = this.#options;
     this.#running ??= {
-      group: new DnsmasqGroup(runner, log),
+      group: new DaemonGroup(runner, log),
       timer: setInterval(() => this.#poll(), RESOLVER_TIMING.pollEveryMs).unref(),
     };
     const { group } = this.#running;
@@ -253,7 +253,7 @@ export class Resolver {
     const outcomeOf = (server: string) => this.#probes.outcomeOf({ server, canary });
     const isOther = (server: string) => !served.includes(server) && server !== RESOLVER_ADDRESS;
     const isSilent = (server: string) => outcomeOf(server) === "silent";
-    const listed = host.dnsUpstreams?.length ? host.dnsUpstreams : readHostResolvers(isSilent);
+    const listed = host.dnsUpstreams?.length ? host.dnsUpstreams.map(withInterfaceName) : readHostResolvers(isSilent);
     // The list may change before its first probe is answered.
     const former = remembered.length > 0 ? remembered : this.#upstreams;
     // Without a name server, the C library asks the host itself.
@@ -276,7 +276,7 @@ export class Resolver {
     await this.#probes.run([], () => performance.now());
     if (!this.#mayHaveProcesses) return;
     this.#mayHaveProcesses = false;
-    await removeDnsmasqRemains();
+    await removeDaemons();
   }
 
   #poll(): void {

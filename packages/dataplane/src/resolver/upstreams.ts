@@ -1,9 +1,7 @@
-/**
- * Reads the host's own resolvers from resolv.conf(5). dnsmasq could read that file itself, but it misses changes if the
- * file is a mount point, as in a container.
- */
+/** Reads the host's own resolvers from resolv.conf(5). */
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { networkInterfaces } from "node:os";
 
 const RESOLVED_STUBS = ["127.0.0.53", "127.0.0.54"];
 
@@ -19,12 +17,22 @@ export function readHostResolvers(isSilent: (server: string) => boolean): string
   return [...new Set(listed)];
 }
 
+/** Turns `fe80::1%2`, as systemd-resolved writes it, into `fe80::1%eth0`. Node's sockets know interfaces only by name. */
+export function withInterfaceName(server: string): string {
+  return server.replace(/(?<=%)\d+$/, (index) => {
+    const interfaces = Object.entries(networkInterfaces());
+    return (
+      interfaces.find(([, addresses]) => addresses?.some(({ scopeid }) => scopeid === Number(index)))?.[0] ?? index
+    );
+  });
+}
+
 function nameserversIn(path: string): string[] {
   try {
     const lines = readFileSync(path, "latin1").matchAll(/^nameserver[ \t]+([0-9A-Fa-f.:]+(?:%[\w.-]+)?)(?![^\s#;])/gm);
-    return [...new Set([...lines].map(([, address = ""]) => (address === "0.0.0.0" ? "127.0.0.1" : address)))].filter(
-      (address) => isIP(address) !== 0,
-    );
+    return [...lines]
+      .map(([, address = ""]) => (address === "0.0.0.0" ? "127.0.0.1" : withInterfaceName(address)))
+      .filter((address) => isIP(address) !== 0);
   } catch {
     return [];
   }

@@ -1,7 +1,7 @@
 /**
  * The times of `resolver`.
  *
- * A query is repeated within its limit. A translator retires later than the next poll.
+ * A query is repeated within its limit. A replaced proxy retires later than the next poll.
  */
 
 export const CHECKS_TIMING = {
@@ -9,13 +9,20 @@ export const CHECKS_TIMING = {
   localProbeEveryMs: 5_000,
 };
 
-export const DNSMASQ_GROUP_TIMING = {
+export const DAEMON_TIMING = {
   /** The pause after a failed start. */
   retryAfterMs: 3_000,
   /** A killed process frees its port within this time. */
   exitMs: 100,
-  /** The first dnsmasq may still send queries to a translator until it has read its new files. */
+  /** dnsmasq may still send queries to the previous proxy until it has read its new files. */
   retireAfterMs: 2_000,
+};
+
+export const PROXY_TIMING = {
+  /** The C library repeats a query after five seconds, so a spare server answers its first attempt. */
+  nextServerAfterMs: 2_000,
+  /** dnsmasq forgets a query after ten seconds. */
+  lastServerLimitMs: 6_000,
 };
 
 export const QUERY_TIMING = {

@@ -56,8 +56,8 @@ export const DNS_PORT = 53;
  */
 export const RESOLVER_PORT = 61_053;
 
-/** The loopback port of the processes that translate the answers of forwarded domains. */
-export const TRANSLATOR_PORT = 61_054;
+/** The loopback port of the DNS proxy behind dnsmasq. */
+export const DNS_PROXY_PORT = 61_054;
 
 /** Like {@link RESOLVER_PORT}, for the restricted clients. dnsmasq cannot answer clients differently, so they have their own. */
 export const RESTRICTED_PORT = 61_055;

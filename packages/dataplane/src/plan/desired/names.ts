@@ -98,7 +98,7 @@ export const UPLINK_PROBE_PREFIX = "6c696e65";
 
 /** The user id of Pegasus' workers. It is below systemd's dynamic range, and no distribution assigns it. */
 export const WORKER_UID = 60961;
-/** The user id of dnsmasq. */
+/** The user id of the resolver's processes. */
 export const RESOLVER_UID = 60962;
 
 /** Whether TCP probes for the path MTU: 0 never, 1 when packets get lost, 2 always. */

@@ -5,7 +5,7 @@ import type { NetworkFaultCode, SiteReport } from "../contract/gateway-report.ts
 import { hostFactsOf } from "../contract/host-facts.ts";
 import { hasTraffic } from "../contract/legs.ts";
 import type { NetworkPlan } from "../contract/plan.ts";
-import { RESOLVER_PORT, RESTRICTED_PORT, TRANSLATOR_PORT } from "../contract/resolver.ts";
+import { DNS_PROXY_PORT, RESOLVER_PORT, RESTRICTED_PORT } from "../contract/resolver.ts";
 import type { RouteTable } from "../contract/route-table.ts";
 import { type DesiredAddress, type DesiredKernel, type DesiredObjects, merged } from "../desired/desired.ts";
 import { desiredFromPlan, tproxyParts } from "../desired/desired-from-plan.ts";
@@ -284,7 +284,7 @@ function hostSysctls(
   const isShort = replacedUdpTimeout(hasExits, hostInfo, config) !== undefined;
   const reservedPorts = withReservedPorts(hostInfo.baseSysctl(RESERVED_PORTS) ?? "", [
     ...ownPorts.map(({ port }) => port),
-    ...(resolver === undefined ? [] : [RESOLVER_PORT, TRANSLATOR_PORT, RESTRICTED_PORT]),
+    ...(resolver === undefined ? [] : [RESOLVER_PORT, DNS_PROXY_PORT, RESTRICTED_PORT]),
   ]);
   const settings = [
     ...[...switches, ...CONNTRACK_ACCOUNTING].map((path) => ({ path, value: "1" })),

@@ -118,7 +118,7 @@ describeUnlessMissing(missing, "a gateway's resolver beside the site's earlier r
 
   test.each(FLAGS)("a query that no name overrides gets the same answer, even twice: dig %s", async (flags) => {
     const questions = [...PUBLIC, "shop.example.org", "missing.example.org"].flatMap((name) =>
-      TYPES.filter((type) => !/^A/.test(type) || ![...OVERRIDDEN, "mail.vpn.example.org"].includes(name)).map(
+      TYPES.filter((type) => !/^(A|HTTPS)/.test(type) || ![...OVERRIDDEN, "mail.vpn.example.org"].includes(name)).map(
         (type) => `${name} ${type} ${flags}`,
       ),
     );

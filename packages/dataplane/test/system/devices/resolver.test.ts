@@ -11,8 +11,8 @@ const GATEWAY = "10.71.3.1";
 const FIXED = "198.19.0.53";
 const WIKI = "wiki.arctic.internal";
 const DNSMASQ = ["dnsmasq", "-d", "-C", "/dev/null", "-R", "-h"];
-/** One answers, one caches the forwarded domains, and two override addresses. */
-const PROCESSES = 4;
+/** dnsmasq and the proxy. */
+const PROCESSES = 2;
 const LONG_TEXT = Array.from({ length: 4 }, () => "x".repeat(200)).join(",");
 
 const CORP = { domain: "corp.example", servers: ["10.71.3.10"], reverse: ["10.71.2.0/23"], aliases: [] };
@@ -66,7 +66,7 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     expect.poll(async () => (await faultsOfResolver()).map(({ code }) => code), { interval: 300 }).toEqual(codes);
 
   async function resolverPids(): Promise<number[]> {
-    const found = await site.shell("gateway", "pgrep --ns $$ --nslist net -f '^dnsmasq .*--servers-file' || true");
+    const found = await site.shell("gateway", "pgrep --ns $$ --nslist net -f ' --(servers-file|table)=/' || true");
     return found.split("\n").filter(Boolean).map(Number);
   }
 
@@ -100,8 +100,8 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
       addresses: ["10.71.3.20"],
     });
     expect(await site.client.lookup({ name: "no.arctic.internal" })).toMatchObject({ status: "NXDOMAIN" });
-    const [pid] = await resolverPids();
-    expect(readFileSync(`/proc/${pid}/status`, "utf8")).toMatch(/^Uid:\t60962\t.*^CapPrm:\t0+$/ms);
+    for (const pid of await resolverPids())
+      expect(readFileSync(`/proc/${pid}/status`, "utf8")).toMatch(/^Uid:\t60962\t.*^CapPrm:\t0+$/ms);
   });
 
   test.each<[Place, string]>([

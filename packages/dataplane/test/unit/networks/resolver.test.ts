@@ -11,7 +11,7 @@ import { RESOLVER_ADDRESS } from "../../../src/plan/contract/resolver.ts";
 import { routeTableOf } from "../../../src/plan/contract/route-table.ts";
 import { resolverAddresses } from "../../../src/plan/gateway/routing/resolver-addresses.ts";
 import { CanaryProbes } from "../../../src/resolver/canary-probes.ts";
-import { dnsmasqSetups } from "../../../src/resolver/configuration.ts";
+import { proxyTable } from "../../../src/resolver/configuration.ts";
 import { forwardingOf } from "../../../src/resolver/forwarders.ts";
 import { hostInfoFor } from "../support/example.ts";
 import { GATEWAYS } from "./gateways.ts";
@@ -41,8 +41,8 @@ test.each([
   ["fd00:a::/31", ["a.0.0.0.0.0.d.f.ip6.arpa", "b.0.0.0.0.0.d.f.ip6.arpa"]],
 ])("the reverse zones of %s cover exactly that network", (cidr, zones) => {
   const resolver = { ...NAMES, forwards: [{ ...FORWARD, reverse: [cidr] }] };
-  const setups = dnsmasqSetups({ plan: resolver, upstreams: [], outside: [], publicCanary: "x.example" }, 90);
-  expect(setups.at(-1)?.files.servers.match(/[^/]+\.arpa/g)).toEqual(zones);
+  const table = proxyTable({ plan: resolver, upstreams: [], outside: [], publicCanary: "x.example" });
+  expect(table.unrestricted.routes.map(([key]) => key).filter((key) => /^\w.*\.arpa$/.test(key))).toEqual(zones);
 });
 
 test.each([

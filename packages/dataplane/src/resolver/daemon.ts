@@ -1,25 +1,34 @@
-/** Runs dnsmasq without privileges, in a session of its own. It outlives the data plane, and the next data plane adopts it. */
+/** Runs one of the resolver's processes without privileges, in a session of its own. It outlives the data plane, and the next data plane adopts it. */
+import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { chmod, mkdir, readdir, readFile, rm } from "node:fs/promises";
 import type { Socket } from "node:net";
-import { basename, dirname, join } from "node:path";
+import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { writeAtomically } from "../base/linux/atomic-file.ts";
 import { HUNG, isStopped, watchForHang } from "../base/linux/hangs.ts";
 import { withoutSysAdmin } from "../base/linux/prerequisites.ts";
-import { type Runner, startProcess } from "../base/linux/runner.ts";
-import { DNSMASQ_GROUP_TIMING } from "../base/timing/resolver.ts";
+import { type Runner, SYSTEM_PATH, startProcess } from "../base/linux/runner.ts";
+import { DAEMON_TIMING } from "../base/timing/resolver.ts";
 import { RESOLVER_UID } from "../plan/desired/names.ts";
-import { type DnsmasqFiles, EARLIER_OPTIONS, RECENT_OPTIONS } from "./configuration.ts";
+import { type DaemonSetup, type Programs, RECENT_OPTIONS } from "./configuration.ts";
 
 const RUNTIME_FOLDER = "/run/arctic";
 /** The only runtime folder that the AppArmor profile of dnsmasq lets it read. The profile allows no subfolder there. */
 const CONFINED_FOLDER = "/run/dnsmasq";
 const OUTPUT_CHARS = 300;
 
+/** The option that names each file. The last argument of a process is one of its files, and identifies the process. */
+const OPTION_BY_FILE: Readonly<Record<string, string>> = {
+  hosts: "--addn-hosts",
+  servers: "--servers-file",
+  table: "--table",
+};
+
 /**
- * The possible beginnings of the paths of dnsmasq's files, the usual one first. The state folder is closed to other users.
+ * The possible beginnings of the paths of the resolver's files, the usual one first. The state folder is closed to other users.
  * They have the number of the network namespace, because several data planes may share /run.
  */
 function ownPrefixes(): [usual: string, confined: string] {
@@ -38,33 +47,40 @@ function ownPrefix(): string {
   }
 }
 
-export interface DnsmasqProgram {
-  /** The arguments with which `setpriv` starts dnsmasq. */
-  readonly command: readonly string[];
-  /** The number after "2.". */
-  readonly minorVersion: number;
-}
-
 /** Returns undefined if dnsmasq is not installed. */
-export async function findDnsmasq(runner: Runner): Promise<DnsmasqProgram | undefined> {
+export async function findPrograms(runner: Runner): Promise<Programs | undefined> {
   const { code } = await runner.run(["dnsmasq", "--test", "--conf-file=/dev/null", ...RECENT_OPTIONS]);
   if (code === 127) return undefined;
   const ownUser = [`--reuid=${RESOLVER_UID}`, `--regid=${RESOLVER_UID}`, "--clear-groups"];
-  // A user namespace may have no other user. dnsmasq then stays root there, without any capability.
+  // A user namespace may have no other user. The processes then stay root there, without any capability.
   const hasUser = (await runner.run(["setpriv", ...ownUser, "true"])).code === 0;
-  const rights = hasUser ? ownUser : ["--securebits=+noroot,+noroot_locked"];
-  const options = code === 0 ? RECENT_OPTIONS : EARLIER_OPTIONS;
-  const [, minor = Infinity] = / 2\.(\d+)/.exec((await runner.run(["dnsmasq", "--version"])).stdout) ?? [];
-  const command = [...rights, "--no-new-privs", ...withoutSysAdmin(), "dnsmasq", ...options];
-  return { command, minorVersion: Number(minor) };
+  const asRoot = ["--securebits=+noroot,+noroot_locked"];
+  const limits = ["--no-new-privs", ...withoutSysAdmin()];
+  const isSource = import.meta.url.endsWith(".ts");
+  const proxyPath = fileURLToPath(new URL(isSource ? "./proxy/main.ts" : "./dns-proxy.js", import.meta.url));
+  return {
+    dnsmasq: {
+      rights: [...(hasUser ? ownUser : asRoot), ...limits],
+      argv: ["dnsmasq", ...(code === 0 ? RECENT_OPTIONS : [])],
+    },
+    proxy: {
+      rights: [...(hasUser ? [] : asRoot), ...limits],
+      argv: [process.execPath, "--max-semi-space-size=1", proxyPath, ...(hasUser ? [`--user=${RESOLVER_UID}`] : [])],
+    },
+    proxyBuild: createHash("sha256")
+      .update(process.execPath + process.version + proxyPath)
+      .update(await readFile(proxyPath))
+      .digest("hex")
+      .slice(0, 16),
+  };
 }
 
-/** Kills this host's dnsmasq processes, including those for TCP connections, and removes their files. */
-export async function removeDnsmasqRemains(kept: readonly string[] = []): Promise<void> {
+/** Kills the resolver's processes, including dnsmasq's for TCP connections, and removes their files. */
+export async function removeDaemons(kept: readonly string[] = []): Promise<void> {
   for (const prefix of ownPrefixes()) {
     const isSpare = (path: string) =>
       path.startsWith(prefix) && !kept.some((name) => path.startsWith(`${ownPrefix()}${name}.`));
-    for (const { pid, serversPath } of runningProcesses()) if (isSpare(serversPath)) kill(pid);
+    for (const { pid, lastFile } of runningProcesses()) if (isSpare(lastFile)) kill(pid);
     const folder = dirname(`${prefix}file`);
     const paths = (await readdir(folder).catch(() => [])).map((name) => join(folder, name));
     for (const path of paths.filter(isSpare)) await rm(path, { force: true });
@@ -73,58 +89,62 @@ export async function removeDnsmasqRemains(kept: readonly string[] = []): Promis
 }
 
 /** Leaves out other users' processes, because anyone can choose a command line. */
-function runningProcesses(): { pid: number; argv: string[]; serversPath: string; isLeader: boolean }[] {
+function runningProcesses(): { pid: number; argv: string[]; lastFile: string; isLeader: boolean }[] {
   return readdirSync("/proc")
     .filter((entry) => /^[0-9]+$/.test(entry))
     .map(Number)
     .flatMap((pid) => {
       const argv = argumentsOf(pid);
-      const status = argv[0] === "dnsmasq" ? procText(pid, "status") : "";
+      const lastFile = /^--(?:servers-file|table)=(.+)/.exec(argv.at(-1) ?? "")?.[1];
+      if (lastFile === undefined) return [];
+      const status = procText(pid, "status");
       if (![RESOLVER_UID, 0].some((uid) => status.includes(`\nUid:\t${uid}\t`))) return [];
-      const serversPath = argv.at(-1)?.replace("--servers-file=", "") ?? "";
-      return { pid, argv, serversPath, isLeader: Number(/^NSsid:\t(\d+)/m.exec(status)?.[1]) === pid };
+      return { pid, argv, lastFile, isLeader: Number(/^NSsid:\t(\d+)/m.exec(status)?.[1]) === pid };
     });
 }
 
-/** One dnsmasq with its files. Call one method at a time. */
-export class Dnsmasq {
-  readonly #paths: DnsmasqFiles;
-  readonly #options: readonly string[];
+/** One process with its files. Call one method at a time. */
+export class Daemon {
+  readonly #prefix: string;
+  readonly #lastFile: string;
+  readonly #rights: readonly string[];
+  readonly #argv: readonly string[];
   #running: { readonly pid: number; readonly endWatch: () => void } | undefined;
-  #files: DnsmasqFiles | undefined;
+  #files: DaemonSetup["files"] | undefined;
   #hasHung = false;
 
-  constructor(name: string, options: readonly string[]) {
-    this.#paths = { hosts: `${ownPrefix()}${name}.hosts`, servers: `${ownPrefix()}${name}.servers` };
-    this.#options = [...options, `--addn-hosts=${this.#paths.hosts}`, `--servers-file=${this.#paths.servers}`];
+  constructor({ name, rights, argv, files }: DaemonSetup) {
+    this.#prefix = `${ownPrefix()}${name}.`;
+    this.#lastFile = `${name}.${Object.keys(files).at(-1)}`;
+    this.#rights = rights;
+    this.#argv = [...argv, ...Object.keys(files).map((file) => `${OPTION_BY_FILE[file]}=${this.#prefix}${file}`)];
   }
 
   /** Returns the reason, once, if the process has ended unexpectedly. */
   takeLoss(): string | undefined {
-    if (this.#running === undefined || argumentsOf(this.#running.pid).at(-1) === this.#options.at(-1)) return undefined;
+    if (this.#running === undefined || argumentsOf(this.#running.pid).at(-1) === this.#argv.at(-1)) return undefined;
     this.release();
     return this.#hasHung ? HUNG : "it has exited";
   }
 
   /**
-   * Starts dnsmasq with these files, or makes the running process read them. Its sockets stay open meanwhile.
-   * @throws Error if the files cannot be written, or if dnsmasq does not start.
+   * Starts the process with these files, or makes the running process read them. Its sockets stay open meanwhile.
+   * @throws Error if the files cannot be written, or if the process does not start.
    */
-  async serve({ command }: DnsmasqProgram, files: DnsmasqFiles): Promise<void> {
+  async serve(files: DaemonSetup["files"]): Promise<void> {
     if (this.#running !== undefined && isDeepStrictEqual(files, this.#files)) return;
-    // The unit's umask would close new folders and files to dnsmasq's user.
-    const folder = dirname(this.#paths.hosts);
+    // The unit's umask would close new folders and files to the resolver's user.
+    const folder = dirname(this.#prefix);
     const created = await mkdir(folder, { recursive: true });
     if (created !== undefined) await chmod(created, 0o755);
     if (folder !== CONFINED_FOLDER) await chmod(folder, 0o755);
     // A reload drops the queries in flight, so an adopted process keeps files that are right.
-    const changed = [
-      await replaceFile(this.#paths.hosts, files.hosts),
-      await replaceFile(this.#paths.servers, files.servers),
-    ];
-    const running = this.#running?.pid ?? (await this.#adopt(command));
+    const changed = await Promise.all(
+      Object.entries(files).map(([file, text]) => replaceFile(this.#prefix + file, text)),
+    );
+    const running = this.#running?.pid ?? (await this.#adopt());
     if (running !== undefined && changed.includes(true)) process.kill(running, "SIGHUP");
-    if (this.#running === undefined) this.#watch(running ?? (await this.#start(command)));
+    if (this.#running === undefined) this.#watch(running ?? (await this.#start()));
     this.#files = files;
   }
 
@@ -135,16 +155,14 @@ export class Dnsmasq {
   }
 
   /** Returns the process that has the wanted command line. Without one, ends the processes that hold its port. */
-  async #adopt(command: readonly string[]): Promise<number | undefined> {
-    const wanted = [...command.slice(command.indexOf("dnsmasq")), ...this.#options];
-    const name = basename(this.#paths.servers).replace(/^arctic-\d+-/, "");
-    const own = runningProcesses().filter(({ serversPath }) =>
-      ownPrefixes().some((prefix) => serversPath === prefix + name),
+  async #adopt(): Promise<number | undefined> {
+    const own = runningProcesses().filter(({ lastFile }) =>
+      ownPrefixes().some((prefix) => lastFile === prefix + this.#lastFile),
     );
-    const found = own.find(({ argv, isLeader }) => isLeader && isDeepStrictEqual(argv, wanted));
+    const found = own.find(({ argv, isLeader }) => isLeader && isDeepStrictEqual(argv, this.#argv));
     if (found !== undefined || own.length === 0) return found?.pid;
     for (const { pid } of own) kill(pid);
-    await sleep(DNSMASQ_GROUP_TIMING.exitMs);
+    await sleep(DAEMON_TIMING.exitMs);
     return undefined;
   }
 
@@ -160,9 +178,10 @@ export class Dnsmasq {
     this.#running = { pid, endWatch };
   }
 
-  /** Resolves with the process id when dnsmasq listens and handles signals. */
-  #start(command: readonly string[]): Promise<number> {
-    const child = startProcess("setpriv", [...command, ...this.#options], {
+  /** Resolves with the process id when the process listens and handles signals. */
+  #start(): Promise<number> {
+    const child = startProcess("setpriv", [...this.#rights, ...this.#argv], {
+      env: { PATH: process.env.PATH ?? SYSTEM_PATH },
       stdio: ["ignore", "ignore", "pipe"],
       isDetached: true,
     });
@@ -170,7 +189,7 @@ export class Dnsmasq {
     return new Promise((resolve, reject) => {
       child.stderr?.setEncoding("utf8").on("data", (text: string) => {
         output = (output + text).slice(-OUTPUT_CHARS);
-        // dnsmasq opens its log after its sockets. Only the lines of the log have its process id.
+        // Both programs log after they have opened their sockets. Only the lines of the log have the process id.
         if (!text.includes(`[${child.pid}]`)) return;
         child.unref();
         (child.stderr as Socket).unref();

@@ -1,0 +1,152 @@
+/**
+ * Decides who answers a query, and what the client may see of a server's reply. Pure.
+ *
+ * An internal name is a name to which Arctic gives addresses. No reply may tell a cache where that name leads in public:
+ * a cache follows a CNAME for every type (RFC 1034 section 3.6.2), keeps each record of a chain under its own name, and
+ * HTTPS and SVCB records contain addresses (RFC 9460).
+ */
+import {
+  CLASS_IN,
+  FLAG,
+  type Message,
+  type Question,
+  RCODE,
+  type ResourceRecord,
+  rcodeOf,
+  readName,
+  TYPE,
+} from "./message.ts";
+
+/** What a group of clients resolves. Each key is a name, `*.NAME` for the names below it, or `*`. The nearest key wins. */
+export interface View {
+  /** The addresses of the internal names, in hexadecimal digits. */
+  readonly addresses: ReadonlyMap<string, readonly string[]>;
+  readonly routes: ReadonlyMap<string, Route>;
+}
+
+export type Route =
+  | Forward
+  /** Only internal names exist here. */
+  | { readonly type: "local" }
+  /** A restricted client gets the same answer as other clients. */
+  | { readonly type: "unrestricted" };
+
+export interface Forward {
+  readonly type: "forward";
+  /** In order. Without a server, the query fails. */
+  readonly servers: readonly string[];
+  /** Moves IPv4 addresses from one network to another. All three values are 32-bit numbers. */
+  readonly mappings: readonly { readonly real: number; readonly mapped: number; readonly mask: number }[];
+}
+
+export type Decision = { readonly type: "reply"; readonly reply: Message } | Exclude<Route, { type: "local" }>;
+
+const ADDRESS_TYPES: readonly number[] = [TYPE.A, TYPE.AAAA, TYPE.ANY, TYPE.CNAME, TYPE.SVCB, TYPE.HTTPS];
+const EDNS_BYTES = 1232;
+const DNSSEC_OK = 0x8000;
+
+export function decide(view: View, query: Message): Decision {
+  const { question } = query;
+  const route = routeOf(view, question.name.text);
+  const own = isQuery(query) ? addressesOf(view, hostOf(question)) : undefined;
+  if (own !== undefined && (ADDRESS_TYPES.includes(question.type) || route.type === "local")) {
+    const answers = own
+      .map((hex) => Buffer.from(hex, "hex"))
+      .map((data) => ({ ...question, type: data.length === 4 ? TYPE.A : TYPE.AAAA, ttl: 0, data }))
+      .filter(({ type }) => question.type === type || question.type === TYPE.ANY);
+    return { type: "reply", reply: { ...emptyReply(query, FLAG.AA), answers } };
+  }
+  return route.type === "local" ? { type: "reply", reply: emptyReply(query, RCODE.NXDOMAIN) } : route;
+}
+
+/** @param flags the response code, and any further flags. */
+export function emptyReply(query: Message, flags: number): Message {
+  const additionals = query.additionals
+    .filter(({ type }) => type === TYPE.OPT)
+    .map((record) => ({ ...record, class: EDNS_BYTES, ttl: record.ttl & DNSSEC_OK, data: Buffer.alloc(0) }));
+  const kept = query.flags & (FLAG.OPCODE | FLAG.RD | FLAG.CD);
+  return { ...query, flags: FLAG.QR | FLAG.RA | kept | flags, answers: [], authorities: [], additionals };
+}
+
+/** Returns the largest reply that the sender of this query accepts over UDP. */
+export function udpLimitOf({ additionals }: Message): number {
+  const offered = additionals.find(({ type }) => type === TYPE.OPT)?.class ?? 0;
+  return Math.min(Math.max(offered, 512), EDNS_BYTES);
+}
+
+/** Returns the reply for the client, which is the same object if nothing must change. */
+export function filterReply(view: View, { mappings }: Forward, reply: Message): Message {
+  if (!isQuery(reply)) return reply;
+  const isOverridden = (name: string): boolean =>
+    addressesOf(view, name) !== undefined && routeOf(view, name).type !== "local";
+  const flat = flatten(reply, isOverridden);
+  const filter = (records: readonly ResourceRecord[]): readonly ResourceRecord[] => {
+    const kept = records
+      .filter((record) => !ADDRESS_TYPES.includes(record.type) || !isOverridden(hostOf(record)))
+      .map((record) => translate(record, mappings));
+    return records.every((record, at) => record === kept[at]) ? records : kept;
+  };
+  const answers = filter(flat.answers);
+  const additionals = filter(flat.additionals);
+  if (answers === flat.answers) return additionals === flat.additionals ? flat : { ...flat, additionals };
+  return { ...flat, flags: flat.flags & ~FLAG.AD, answers, additionals };
+}
+
+/** Replaces a chain of CNAMEs that touches an overridden name with its result, so the question keeps its data. */
+function flatten(reply: Message, isOverridden: (name: string) => boolean): Message {
+  const { question, answers } = reply;
+  const isMissing = rcodeOf(reply) === RCODE.NXDOMAIN;
+  const isAsked = isOverridden(question.name.text);
+  const targets = answers
+    .filter(({ type, data }) => type === TYPE.CNAME && data.length > 0)
+    .map(({ data }) => readName(data, 0).name.text);
+  if (!(isAsked ? isMissing || targets.length > 0 : targets.some(isOverridden))) return reply;
+  const bare = {
+    ...reply,
+    flags: reply.flags & ~FLAG.AD,
+    authorities: [],
+    additionals: reply.additionals.filter(({ type }) => type === TYPE.OPT),
+  };
+  // The chain's target exists only in Arctic. A cache may follow the chain, and without an SOA it keeps no denial.
+  if (isMissing && !isAsked) return bare;
+  const ttl = Math.min(...answers.map((record) => record.ttl));
+  const results = answers.filter(({ type }) => type === question.type && type !== TYPE.CNAME);
+  return {
+    ...bare,
+    flags: bare.flags & ~(isMissing ? RCODE.NXDOMAIN : 0),
+    answers: results.map((record) => ({ ...record, name: question.name, ttl })),
+  };
+}
+
+function translate(record: ResourceRecord, mappings: Forward["mappings"]): ResourceRecord {
+  if (record.type !== TYPE.A || record.data.length !== 4) return record;
+  const address = record.data.readInt32BE();
+  const mapping = mappings.find(({ real, mask }) => ((address ^ real) & mask) === 0);
+  if (mapping === undefined) return record;
+  const data = Buffer.alloc(4);
+  data.writeInt32BE(mapping.mapped | (address & ~mapping.mask));
+  return { ...record, data };
+}
+
+/** Other messages, such as signed dynamic updates, pass unchanged. */
+export const isQuery = ({ flags, question }: Message): boolean =>
+  (flags & FLAG.OPCODE) === 0 && question.class === CLASS_IN;
+
+/** An HTTPS or SVCB record at `_PORT._SCHEME.HOST` describes HOST (RFC 9460 section 2.3). */
+const hostOf = ({ name, type }: Question): string =>
+  type === TYPE.HTTPS || type === TYPE.SVCB ? name.text.replace(/^(_[^.]*\.)+/, "") : name.text;
+
+/** A wildcard does not reach into a zone or a name that has a nearer route. */
+function addressesOf({ addresses, routes }: View, name: string): readonly string[] | undefined {
+  return addresses.get(keysOf(name).find((key) => addresses.has(key) || routes.has(key)) ?? "*");
+}
+
+function routeOf({ routes }: View, name: string): Route {
+  return routes.get(keysOf(name).find((key) => routes.has(key)) ?? "*") ?? { type: "local" };
+}
+
+/** Returns the keys that match a name, the nearest first. */
+function keysOf(name: string): string[] {
+  const labels = name.split(".");
+  return [name, ...labels.map((_, at) => ["*", ...labels.slice(at + 1)].join("."))];
+}

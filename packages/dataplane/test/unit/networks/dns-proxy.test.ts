@@ -1,0 +1,100 @@
+import { createRandom } from "@arctic/testkit/base/random.ts";
+import { expect, test } from "vitest";
+import { proxyTable } from "../../../src/resolver/configuration.ts";
+import { decide, type Forward, filterReply, type View } from "../../../src/resolver/proxy/answers.ts";
+import { ReplyCache } from "../../../src/resolver/proxy/cache.ts";
+import {
+  CLASS_IN,
+  decode,
+  encode,
+  FLAG,
+  type Message,
+  nameOf,
+  RCODE,
+  type ResourceRecord,
+  rcodeOf,
+  TYPE,
+} from "../../../src/resolver/proxy/message.ts";
+
+const { addresses, routes } = proxyTable({
+  plan: {
+    domain: "arctic.internal",
+    records: [{ name: "db.lab", addresses: ["10.0.0.5"] }],
+    aliases: ["wiki.example.org", "*.example.net"].map((name) => ({ name, addresses: ["10.0.0.7"] })),
+    forwards: [{ domain: "corp.example.net", servers: ["10.0.0.53"], reverse: [], aliases: [] }],
+  },
+  upstreams: ["192.0.2.53"],
+  outside: [],
+  publicCanary: "x.example",
+}).unrestricted;
+const VIEW: View = { addresses: new Map(addresses), routes: new Map(routes) };
+const UPSTREAM: Forward = { type: "forward", servers: [], mappings: [] };
+
+const recordOf = (name: string, type: number, data: Buffer): ResourceRecord => ({
+  name: nameOf(name),
+  type,
+  class: CLASS_IN,
+  ttl: 60,
+  data,
+});
+const cname = (name: string, target: string): ResourceRecord => recordOf(name, TYPE.CNAME, nameOf(target).wire);
+const address = (name: string): ResourceRecord => recordOf(name, TYPE.A, Buffer.of(192, 0, 2, 80));
+
+function messageOf(name: string, flags = 0, ...answers: ResourceRecord[]): Message {
+  const question = { name: nameOf(name), type: TYPE.A, class: CLASS_IN };
+  return { id: 7, flags, question, answers, authorities: [], additionals: [] };
+}
+
+test.each([
+  ["WIKI.Example.org", RCODE.NOERROR],
+  ["a.b.example.net", RCODE.NOERROR],
+  ["lab.arctic.internal", RCODE.NOERROR],
+  ["web.arctic.internal", RCODE.NXDOMAIN],
+  ["example.net", "192.0.2.53"],
+  ["pc.corp.example.net", "10.0.0.53"],
+])("the nearest entry decides about %s", (name, expected) => {
+  const decision = decide(VIEW, messageOf(name));
+  expect(decision.type === "reply" ? rcodeOf(decision.reply) : (decision as Forward).servers[0]).toBe(expected);
+});
+
+test("a flattened answer is not marked as authenticated", () => {
+  const chain = [cname("www.example.org", "wiki.example.org"), address("wiki.example.org")];
+  expect(filterReply(VIEW, UPSTREAM, messageOf("www.example.org", FLAG.AD, ...chain))).toEqual(
+    messageOf("www.example.org", 0, address("www.example.org")),
+  );
+});
+
+test.each([
+  ["db.lab.arctic.internal", RCODE.NOERROR],
+  ["wiki.example.org", RCODE.NXDOMAIN],
+])("a CNAME to %s stays if only Arctic knows that name", (target, rcode) => {
+  const reply = messageOf("www.example.org", rcode, cname("www.example.org", target));
+  expect(filterReply(VIEW, UPSTREAM, reply)).toEqual(reply);
+});
+
+test("the cache keeps a positive reply with its flag AD until its TTL ends, and keeps no denial", () => {
+  const cache = new ReplyCache();
+  const query = messageOf("www.example.org");
+  cache.set(encode(query), messageOf("www.example.org", FLAG.AD, address("www.example.org")), 0);
+  expect(cache.get(encode({ ...query, id: 8 }), 10_000)).toMatchObject({ flags: FLAG.AD, answers: [{ ttl: 50 }] });
+  expect(cache.get(encode({ ...query, flags: FLAG.CD }), 10_000)).toBeUndefined();
+  expect(cache.get(encode(query), 60_000)).toBeUndefined();
+  cache.set(encode(query), messageOf("www.example.org", RCODE.NXDOMAIN), 0);
+  expect(cache.get(encode(query), 0)).toBeUndefined();
+});
+
+test("a damaged message is refused, or is handled without an error", () => {
+  const random = createRandom(1);
+  const chain = [cname("www.example.org", "wiki.example.org"), address("wiki.example.org")];
+  const whole = encode(messageOf("www.example.org", 0, ...chain));
+  expect(decode(whole)?.answers).toEqual(chain);
+  for (let round = 0; round < 5_000; round += 1) {
+    const packet = Buffer.from(whole);
+    for (const byte of random.bytes(2))
+      packet[Math.floor(random.between(0, packet.length))] = random.pick([byte, 0, 0xc0]) ?? 0;
+    const message = decode(packet);
+    if (message === undefined) continue;
+    decide(VIEW, message);
+    encode(filterReply(VIEW, UPSTREAM, message));
+  }
+});
