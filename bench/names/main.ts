@@ -63,6 +63,7 @@ await withCleanup(sites.destroy, async () => {
   await sleep(SETTLE_MS);
   rows.push(
     limited(`memory of dnsmasq with ${nameCount} names`, "MB", await residentMb("^dnsmasq"), 10),
+    shown("memory of the DNS proxy", "MB", await residentMb("dist/dns-proxy.js .*--table=/")),
     shown(
       "growth of the data plane's process",
       "MB",
