@@ -4,7 +4,7 @@
  */
 import type { PlanResolver } from "@arctic/dataplane";
 import { DIRECTORY, FORWARDED, isWithin, PUBLISHED_ADDRESS, type Question, type Scenario } from "./scenarios.ts";
-import { type Place, PROVIDER, type Site } from "./site.ts";
+import { type Site, UPSTREAM } from "./site.ts";
 
 interface Answer {
   readonly status: string;
@@ -15,13 +15,13 @@ interface Answer {
 export async function compareNames(site: Site, scenario: Scenario): Promise<string[]> {
   const { questions } = scenario;
   const server = await site.play(scenario);
-  const before = await ask(site, "gateway", questions, ({ name }) =>
-    isWithin(name, FORWARDED) || name.endsWith(".arpa") ? DIRECTORY : PROVIDER,
+  const before = await ask(site, "hq", questions, ({ name }) =>
+    isWithin(name, FORWARDED) || name.endsWith(".arpa") ? DIRECTORY : UPSTREAM,
   );
   const differences = new Set<string>();
   // The second round finds what the first has left in the caches.
   for (let round = 0; round < 2 && differences.size === 0; round += 1) {
-    const after = await ask(site, "lan", questions, () => server);
+    const after = await ask(site, "hq-vlan", questions, () => server);
     for (const [at, question] of questions.entries()) {
       const problem = problemOf(scenario, question, before[at] as Answer, after[at] as Answer);
       if (problem !== undefined) differences.add(`${question.name} ${question.type} ${problem}`);
@@ -33,7 +33,7 @@ export async function compareNames(site: Site, scenario: Scenario): Promise<stri
 /** @throws Error if a query gets no response. */
 async function ask(
   { world }: Site,
-  place: Place,
+  place: string,
   questions: readonly Question[],
   serverOf: (question: Question) => string,
 ): Promise<Answer[]> {

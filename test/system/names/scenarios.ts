@@ -1,11 +1,12 @@
 /** Draws a company's public zones, its names in Arctic, its upstream resolver and its site's DNS cache. */
 import type { PlanResolver } from "@arctic/dataplane";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
+import { siteOf } from "@arctic/testkit/layouts/layouts.ts";
 
-export const LAN = "10.71.3.0/24";
-export const DIRECTORY = "10.71.3.10";
+export const CAMPUS = siteOf("hq", 3, "campus");
+export const DIRECTORY = `${CAMPUS.lan}.10`;
 export const FORWARDED = "corp.example";
-export const REVERSE_ZONE = "3.71.10.in-addr.arpa";
+export const REVERSE_ZONE = `${CAMPUS.lan.split(".").reverse().join(".")}.in-addr.arpa`;
 
 /** Matches the addresses that the zones publish, which no name in Arctic has. */
 export const PUBLISHED_ADDRESS = /198\.51\.100\.|2001:db8:80:/;
@@ -85,8 +86,8 @@ export function scenarioOf(seed: number): Scenario {
 }
 
 function planOf(random: Random): PlanResolver {
-  const addresses = (): string[] => ["10.71.3.20", ...(random.next() < 0.3 ? ["fd71:3::20"] : [])];
-  const reverse = random.next() < 0.6 ? [LAN] : [];
+  const addresses = (): string[] => [`${CAMPUS.lan}.20`, ...(random.next() < 0.3 ? ["fd71:3::20"] : [])];
+  const reverse = random.next() < 0.6 ? [`${CAMPUS.lan}.0/24`] : [];
   return {
     domain: random.next() < 0.7 ? "arctic.internal" : "vpn.example.org",
     records: [{ name: "mail", addresses: addresses() }],

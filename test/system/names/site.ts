@@ -1,30 +1,25 @@
-/**
- * One data plane between a provider's resolver and a LAN. The machine in the LAN runs the directory, the cache and dig.
- *
- *     provider ── wan0 gateway lan0 ── lan
- */
+/** One data plane at a campus. The router is its upstream resolver, the PC is the directory, and the client is in the second VLAN. */
 import { writeFile } from "node:fs/promises";
 import { Cluster, dataplanesOn } from "@arctic/testkit/cluster/cluster.ts";
 import { PEER_A, planOf } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Child, makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
-import { DIRECTORY, FORWARDED, LAN, type Scenario } from "./scenarios.ts";
+import { placesOf } from "@arctic/testkit/layouts/layouts.ts";
+import { wireSites } from "@arctic/testkit/layouts/wiring.ts";
+import { CAMPUS, DIRECTORY, FORWARDED, type Scenario } from "./scenarios.ts";
 
-const PLACES = ["provider", "gateway", "lan"] as const;
-export type Place = (typeof PLACES)[number];
-
-export const PROVIDER = "203.0.113.1";
-export const GATEWAY = "10.71.3.1";
-const CACHE = "127.0.0.1";
+export const UPSTREAM = `${CAMPUS.lan}.1`;
+const GATEWAY = CAMPUS.gateway.address;
+const CACHE = `${CAMPUS.lan}.53`;
 
 export interface Site {
-  readonly world: World<Place>;
+  readonly world: World<string>;
   /** Starts the scenario's servers in place of the previous scenario's. Returns the server that the LAN asks. */
   play(scenario: Scenario): Promise<string>;
   destroy(): Promise<void>;
 }
 
 export async function startSite(): Promise<Site> {
-  const world = await makeHosts(PLACES);
+  const world = await makeHosts(placesOf([CAMPUS]));
   try {
     await wireUp(world);
     return await siteIn(world);
@@ -34,30 +29,27 @@ export async function startSite(): Promise<Site> {
   }
 }
 
-async function wireUp(world: World<Place>): Promise<void> {
-  const scripts: Record<Place, string> = {
-    provider: `ip link add eth0 up type veth peer name wan0 netns ${world.name("gateway")}
-      ip address add ${PROVIDER}/24 dev eth0; ip address add 2001:db8:1::1/64 dev eth0 nodad
-      ip address add fe80::1/64 dev eth0 nodad`,
-    gateway: `ip link add lan0 up type veth peer name eth0 netns ${world.name("lan")}; ip link set wan0 up
-      ip address add 203.0.113.2/24 dev wan0; ip address add 2001:db8:1::2/64 dev wan0 nodad
-      ip address add fe80::2/64 dev wan0 nodad; ip route add default via ${PROVIDER}; ip address add ${GATEWAY}/24 dev lan0`,
-    lan: `ip link set eth0 up; ip address add ${DIRECTORY}/24 dev eth0; ip route add default via ${GATEWAY}`,
-  };
-  for (const place of PLACES) await world.inside(place, "sh", "-ec", `ip link set lo up; ${scripts[place]}`);
+async function wireUp(world: World<string>): Promise<void> {
+  await wireSites(world, [CAMPUS]);
+  for (const [place, link, last] of [
+    ["hq-router", "br0", 1],
+    ["hq", "eth0", 5],
+  ] as const)
+    for (const prefix of ["2001:db8:1", "fe80"])
+      await world.inside(place, "ip", "address", "add", `${prefix}::${last}/64`, "dev", link, "nodad");
 }
 
-async function siteIn(world: World<Place>): Promise<Site> {
+async function siteIn(world: World<string>): Promise<Site> {
   const resolvConf = await world.file("resolv.conf", "");
   const wrapper = ["sh", "-ec", 'mount --bind "$0" /etc/resolv.conf; exec "$@"', resolvConf];
-  const cluster = new Cluster({ world, gateways: dataplanesOn<Place>(["gateway"], { wrapper }) });
-  const dataplane = await cluster.start("gateway", "arctic-dataplane");
-  const client = cluster.dataplane("gateway");
+  const cluster = new Cluster({ world, gateways: dataplanesOn<string>(["hq"], { wrapper }) });
+  const dataplane = await cluster.start("hq", "arctic-dataplane");
+  const client = cluster.dataplane("hq");
   const upstreams: Record<Scenario["upstream"], string> = {
-    IPv4: PROVIDER,
+    IPv4: UPSTREAM,
     IPv6: "2001:db8:1::1",
-    "link-local by name": "fe80::1%wan0",
-    "link-local by number": `fe80::1%${Number(await world.inside("gateway", "cat", "/sys/class/net/wan0/ifindex"))}`,
+    "link-local by name": "fe80::1%eth0",
+    "link-local by number": `fe80::1%${Number(await world.inside("hq", "cat", "/sys/class/net/eth0/ifindex"))}`,
   };
   let servers: Child[] = [];
   return {
@@ -68,11 +60,16 @@ async function siteIn(world: World<Place>): Promise<Site> {
         zone === FORWARDED || zone.endsWith(".arpa") ? "directory" : "public",
       );
       servers = await Promise.all([
-        startZones(world, "provider", ["interface: 0.0.0.0", "interface: ::", "interface-automatic: yes"], open),
-        startZones(world, "lan", [`interface: ${DIRECTORY}`], directory),
+        startZones(world, "hq-router", ["interface: 0.0.0.0", "interface: ::", "interface-automatic: yes"], open),
+        startZones(world, "hq-pc", [`interface: ${DIRECTORY}`], directory),
       ]);
       await writeFile(resolvConf, `nameserver ${upstreams[upstream]}\n`);
-      const access = { address_sets: [], matches: [], captured: [], networks: [{ cidr: LAN }] };
+      const access = {
+        address_sets: [],
+        matches: [],
+        captured: [],
+        networks: CAMPUS.networks.map((cidr) => ({ cidr })),
+      };
       // Without a resolver in between, no cache and no probe remembers the previous scenario.
       await client.apply({ ...planOf(PEER_A, [], []), access });
       await client.apply({ ...planOf(PEER_A, [], []), access, resolver: plan });
@@ -89,8 +86,8 @@ async function siteIn(world: World<Place>): Promise<Site> {
 
 /** Starts a recursive resolver that finds these zones in files, and denies every other name. */
 async function startZones(
-  world: World<Place>,
-  place: Place,
+  world: World<string>,
+  place: string,
   interfaces: readonly string[],
   zones: readonly (readonly [string, readonly string[]])[],
 ): Promise<Child> {
@@ -102,10 +99,15 @@ async function startZones(
   return startUnbound(world, place, `${place}-zones`, [...interfaces, ...(await Promise.all(sections))]);
 }
 
-const startUnboundCache = (world: World<Place>): Promise<Child> =>
-  startUnbound(world, "lan", "cache", [`interface: ${CACHE}`, `forward-zone:\nname: "."\nforward-addr: ${GATEWAY}`]);
+const startUnboundCache = (world: World<string>): Promise<Child> =>
+  startUnbound(world, "hq-dns", "cache", [`interface: ${CACHE}`, `forward-zone:\nname: "."\nforward-addr: ${GATEWAY}`]);
 
-async function startUnbound(world: World<Place>, place: Place, name: string, lines: readonly string[]): Promise<Child> {
+async function startUnbound(
+  world: World<string>,
+  place: string,
+  name: string,
+  lines: readonly string[],
+): Promise<Child> {
   const common = [
     "server:",
     ...["username", "chroot", "directory", "pidfile"].map((option) => `${option}: ""`),
@@ -123,9 +125,9 @@ async function startUnbound(world: World<Place>, place: Place, name: string, lin
   return child;
 }
 
-async function startDnsmasqCache(world: World<Place>): Promise<Child> {
+async function startDnsmasqCache(world: World<string>): Promise<Child> {
   const options = ["--bind-interfaces", `--listen-address=${CACHE}`, `--server=${GATEWAY}`];
-  const child = world.start("lan", "dnsmasq", "-d", "-C", "/dev/null", "-R", "-h", ...options);
+  const child = world.start("hq-dns", "dnsmasq", "-d", "-C", "/dev/null", "-R", "-h", ...options);
   await child.waitFor(/started, version/);
   return child;
 }
