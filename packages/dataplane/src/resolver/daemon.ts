@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from "node:util";
 import { writeAtomically } from "../base/linux/atomic-file.ts";
 import { HUNG, isStopped, watchForHang } from "../base/linux/hangs.ts";
 import { withoutSysAdmin } from "../base/linux/prerequisites.ts";
-import { type Runner, SYSTEM_PATH, startProcess } from "../base/linux/runner.ts";
+import { type Runner, startProcess } from "../base/linux/runner.ts";
 import { DAEMON_TIMING } from "../base/timing/resolver.ts";
 import { RESOLVER_UID } from "../plan/desired/names.ts";
 import { type DaemonSetup, type Programs, RECENT_OPTIONS } from "./configuration.ts";
@@ -181,7 +181,6 @@ export class Daemon {
   /** Resolves with the process id when the process listens and handles signals. */
   #start(): Promise<number> {
     const child = startProcess("setpriv", [...this.#rights, ...this.#argv], {
-      env: { PATH: process.env.PATH ?? SYSTEM_PATH },
       stdio: ["ignore", "ignore", "pipe"],
       isDetached: true,
     });
