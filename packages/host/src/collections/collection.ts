@@ -143,8 +143,8 @@ export function openCollection(name: string, options: CollectionOptions, host: C
           "record_quota",
           `this device has written ${maxItems} of the collection's items: delete some, or raise the collection's maxItems`,
         );
-      // The deletion of an unknown id beats the earlier writes that have not arrived yet.
-      if (value !== undefined || exists || (entries.length === 0 && mayWrite(host.me))) change(id, value);
+      // The deletion of an absent item beats the earlier writes that have not arrived yet.
+      if (value !== undefined || exists || mayWrite(host.me)) change(id, value);
       await host.saved();
     } catch (error) {
       throw host.errorOf(error, `${name} ${id}`);

@@ -169,6 +169,10 @@ export class Device {
     return this.#parts.options.store !== undefined;
   }
 
+  get store(): EntryStore {
+    return this.#parts.store;
+  }
+
   get hasOtherMembers(): boolean {
     return this.node.peers.list().some(({ standing }) => standing === "member");
   }

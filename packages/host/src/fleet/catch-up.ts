@@ -131,8 +131,12 @@ export class CatchUp {
   }
 
   /** Such a node has all the data that it can get. The others fetch its writes when they return, if it listens. */
-  #isRestartingAlone({ profile, firstLinkedAt, engine, isListening }: Device): boolean {
-    const isOfFleet = holdsSecret(profile) && this.#search.hasSeeds;
-    return this.#hasData && isOfFleet && firstLinkedAt === undefined && (isListening || !engine.hasUnconfirmedWrites);
+  #isRestartingAlone({ firstLinkedAt, engine, isListening }: Device): boolean {
+    return (
+      this.#hasData &&
+      this.#search.hasSeeds &&
+      firstLinkedAt === undefined &&
+      (isListening || !engine.hasUnconfirmedWrites)
+    );
   }
 }

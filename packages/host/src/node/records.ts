@@ -1,8 +1,10 @@
-import type { OwnerId, RecordKey, SignedRecord } from "@arctic/core";
+import { isTombstone, type OwnerId, type RecordKey, type SignedRecord } from "@arctic/core";
+import { clock } from "../base/clock.ts";
 import type { Device } from "../device/device.ts";
 import { isGreeted } from "../device/engine.ts";
 import type { Write } from "../device/writes.ts";
 import type { Change, Records } from "./contract.ts";
+import { EarlyDeletions } from "./early-deletions.ts";
 import { definitionOf, type Kind } from "./kind.ts";
 import { writesOf } from "./operations.ts";
 import { Publisher } from "./publisher.ts";
@@ -29,14 +31,29 @@ export function openRecords(kind: Kind, device: Device, queue: WriteQueue): Open
   const list = () => index.list();
   const publisher = new Publisher<Change<unknown>, ReturnType<typeof list>>(list, () => index.size);
   const slots = new Slots();
+  const early = new EarlyDeletions(device, name);
   const publish = () => publisher.publish(index.takeChanges());
 
   /** Indexes what the registry holds now, because a record's notice may arrive after its successor's. */
   function refresh(owner: OwnerId, id: string): void {
     const record = device.node.registry.get(name, owner, id);
     if (owner === device.id) slots.note(id, record);
-    if (record === undefined) index.drop(owner, id);
+    const isDeleted = isDeletedEarly(record);
+    if (isDeleted) clock.afterTurn(() => repeatDeletion(id));
+    if (record === undefined || isDeleted) index.drop(owner, id);
     else index.apply(record);
+  }
+
+  const isDeletedEarly = (record: SignedRecord | undefined): boolean =>
+    record?.owner === device.id && !isTombstone(record) && early.beats(record);
+
+  /** If this fails, the next start finds the record again. */
+  function repeatDeletion(recordId: string): void {
+    const perform = (id: string) => {
+      if (isDeletedEarly(device.node.registry.get(name, device.id, id)))
+        device.writes.feed({ type: "delete", kind: name, id });
+    };
+    queue.write([recordId], perform).catch(() => undefined);
   }
 
   function apply(records: readonly SignedRecord[]): void {
@@ -74,6 +91,7 @@ export function openRecords(kind: Kind, device: Device, queue: WriteQueue): Open
   const records: Records<unknown, unknown> = {
     ...writesOf(kind, queue, publisher, (id, value) => {
       device.engine.checkRunning();
+      early.note(id, value === undefined);
       const json = value && `{"id":${JSON.stringify(id)},"value":${value}}`;
       apply(writesFor(id, json).flatMap((write) => device.writes.feed(write) ?? []));
     }),

@@ -272,3 +272,15 @@ test("the values that another admin has deleted leave the writer's records", asy
   await expect.poll(() => JSON.stringify([...producer.core.node.registry.all()]).length).toBeLessThan(1_000_000);
   await expect.poll(() => producer.flags.list()).toEqual([]);
 });
+
+test("an invited replica with a store starts while no other replica runs", async () => {
+  const first = await start({ secret: createSecret() });
+  const options = { invite: first.invite({ uses: 2 }), seeds: first.address, store: memoryBackend() };
+  await first.flags.put("switch", "on");
+  const invited = await start(options);
+  await invited.synced();
+  await invited.close();
+  await first.close();
+  const alone = await start(options);
+  expect([await alone.synced(), alone.flags.get("switch")]).toEqual([true, "on"]);
+});

@@ -85,6 +85,24 @@ describe("a restored node", () => {
     await Promise.all([put("changed", 2), restored.things.delete("deleted"), put("changed", 3)]);
     await expect.poll(() => a.things.list()).toEqual([{ id: "changed", value: 3, owner: b.id }]);
   });
+
+  it("keeps a deletion from before it has met the others, through a further restart", { timeout: 60_000 }, async () => {
+    const a = await openForTest({ listen: LOOPBACK });
+    const b = await openForTest({ invite: a.invite() });
+    const store = memoryBackend();
+    await b.backup(store);
+    await Promise.all([b.things.put("kept", 1), b.things.put("deleted", 1)]);
+    await b.synced();
+    await b.close();
+
+    a.setOnline(false);
+    const restored = await openForTest({ store });
+    await restored.things.delete("deleted");
+    await restored.close();
+    a.setOnline(true);
+    await openForTest({ store });
+    await expect.poll(() => a.things.list(), { timeout: 20_000 }).toEqual([{ id: "kept", value: 1, owner: b.id }]);
+  });
 });
 
 describe("the list of peers", () => {

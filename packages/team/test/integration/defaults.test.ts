@@ -50,8 +50,9 @@ it("takes a deleted value out of its writer's record", async () => {
   await expect.poll(() => JSON.stringify(anna.core.node.registry.live("app.tasks!"))).not.toContain('"title"');
 });
 
-it("deletes an item that has not arrived yet", async () => {
+it.each([0, 1])("deletes an item that has not arrived yet, after %i earlier deletions of its id", async (count) => {
   const { anna, ben } = await pair();
+  if (count > 0) await ben.tasks.delete("b").then(() => ben.synced());
   ben.setOnline(false);
   await anna.tasks.put("b", task);
   await expect.poll(() => Date.now() - Number(anna.tasks.list()[1]?.at)).toBeGreaterThan(1);
