@@ -119,7 +119,8 @@ async function speak(key: string): Promise<boolean> {
 }
 
 function readerOf(socket: net.Socket) {
-  const pieces = socket[Symbol.asyncIterator]();
+  // By default, the end of the iteration destroys the socket, although its other direction is still open.
+  const pieces = socket.iterator({ destroyOnReturn: false });
   let left = Buffer.alloc(0);
   const line = async () => {
     while (!left.includes("\n")) {
