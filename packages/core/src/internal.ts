@@ -50,7 +50,6 @@ export { isShadow } from "./access/stored/shadow-records.ts";
 export { isName } from "./access/values.ts";
 export { CLUSTER_DOMAIN, DELEGATION } from "./access/versions/subjects.ts";
 export { isSuspending, RESUMED } from "./access/versions/suspensions.ts";
-export { isContainerBridge } from "./base/container-bridges.ts";
 export { signObject } from "./crypto/signed.ts";
 export { predecessorsAfter, withKept } from "./license/kept-licenses.ts";
 export { operatorsOf } from "./license/license.ts";

@@ -43,7 +43,9 @@ function probesOf({ site, address, clients, isFullTunnel, isDualStack, hasRouter
     ...both("laptop", phone),
     ...both("laptop", address),
     ...both(SERVER, laptop),
-    ...(container ? [...both(container.name, laptop), tcp("laptop", address, PUBLISHED_PORT)] : []),
+    ...(container
+      ? [...both(container.name, laptop), tcp(container.name, phone), tcp("laptop", address, PUBLISHED_PORT)]
+      : []),
     { name: "the server's resolver", machine: "laptop", line: `dig +short +tries=1 +time=2 @${address} wiki.example` },
     ...machines.filter((one) => one.address.startsWith(`${lan}.`)).flatMap((one) => both("laptop", one.address)),
     ...(layout === "router" ? machines.flatMap(({ name }) => both(name, laptop)) : []),

@@ -77,7 +77,11 @@ export function serverOf(seed: number): Server {
     const shared = pick([true, false]) ? [`PresharedKey = ${createDeviceKeys().privateKey}`] : [];
     const isRouter = hasRouter && name === "phone";
     const isIdle = keepsPhoneAlive && name === "phone";
-    const split = [cidr, ...site.networks, ...(hasRouter && !isRouter ? [BEHIND_PHONE.cidr] : [])];
+    const split = [
+      cidr,
+      ...(name === "laptop" ? site.networks : []),
+      ...(hasRouter && !isRouter ? [BEHIND_PHONE.cidr] : []),
+    ];
     const routes = [...(isFullTunnel ? ["0.0.0.0/0"] : split), ...(ipv6 ? ["fd42:7:7::/64"] : [])];
     const body = [
       `PublicKey = ${wireguardKeyText(own.public_key)}`,

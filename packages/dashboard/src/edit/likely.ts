@@ -1,7 +1,8 @@
 /** The values with which forms start. Pure. */
 import { ALL, overlaps } from "@arctic/core/access";
 import { formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
-import { isContainerBridge, nameLike } from "@arctic/core/internal";
+import { nameLike } from "@arctic/core/internal";
+import { isContainerBridge } from "@arctic/core/internal/base";
 import type { State } from "../state/store.ts";
 
 const PRIVATE_IPV4 = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/;

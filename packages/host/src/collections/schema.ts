@@ -43,7 +43,7 @@ export function checkCollection(name: string, { maxBytes = DEFAULT_VALUE_BYTES }
   if (!/^[a-z][A-Za-z0-9_]{0,40}$/.test(name) || kindNameOf(name, true).length > MAX_KIND_LENGTH)
     throw new HostError(
       "option_invalid",
-      `the collection ${name}: a name must be short, contain only letters, digits and _, and begin with a lower-case letter`,
+      `the collection ${name}: a name must have at most 41 letters, digits and _, fewer with many capitals, and begin with a lower-case letter`,
     );
   if (!(maxBytes > 0 && maxBytes <= MAX_VALUE_BYTES))
     throw new HostError("option_invalid", `the collection ${name}: maxBytes must be at most ${MAX_VALUE_BYTES}`);

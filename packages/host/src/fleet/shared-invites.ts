@@ -45,7 +45,10 @@ export function termsFrom(options: SharedInviteOptions, now: Millis): InviteTerm
     throw new HostError("option_invalid", `uses: ${uses} is neither a whole number from 1, nor Infinity`);
   const isDuration = typeof expiresInMs === "number" && expiresInMs > 0 && expiresInMs <= LONGEST_EXPIRY_MS;
   if (expiresInMs !== undefined && !isDuration)
-    throw new HostError("option_invalid", `expiresInMs: ${expiresInMs} is not a positive number of milliseconds`);
+    throw new HostError(
+      "option_invalid",
+      `expiresInMs: ${expiresInMs} is not a number of milliseconds from 1 to ${LONGEST_EXPIRY_MS}`,
+    );
   return {
     ...(Number.isFinite(count) && { uses: count }),
     ...(isDuration && { expires_at: rfc3339FromMs(now + Math.ceil(expiresInMs)) }),

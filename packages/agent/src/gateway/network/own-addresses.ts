@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { hostPortText, parseHostPort } from "@arctic/controlplane/agent";
-import { isContainerBridge } from "@arctic/core/internal";
+import { isContainerBridge } from "@arctic/core/internal/base";
 import { isLoopback } from "../../base/transport/address.ts";
 
 /**

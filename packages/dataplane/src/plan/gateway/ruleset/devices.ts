@@ -1,4 +1,12 @@
-import { type Cidr, formatCidr, type IpAddress, parseCidr, single } from "../../../base/addresses/cidr.ts";
+import {
+  type Cidr,
+  formatCidr,
+  type IpAddress,
+  isInCidr,
+  networkOf,
+  parseCidr,
+  single,
+} from "../../../base/addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../../../base/addresses/forbidden-addresses.ts";
 import type { SiteReport } from "../../contract/gateway-report.ts";
 import { partsIn, policyWithinSite, realRules, withHostRules } from "../../contract/mapped-addresses.ts";
@@ -7,6 +15,7 @@ import { type AllowedMatch, atOtherSites, type RouteTable } from "../../contract
 import type { HostConfig } from "../../desired/host-info.ts";
 import type { HostLink } from "../../desired/host-links.ts";
 import { HOST_MARK, HOST_MARK_MASK, LABEL, markText } from "../../desired/mark.ts";
+import { DEVICE_LINK } from "../../desired/names.ts";
 import {
   AddressSets,
   AS_ANSWERED,
@@ -255,8 +264,19 @@ function sourceChains({ table, links, containers }: DeviceInput, sets: AddressSe
       ],
     },
   ];
+  // An imported client's file may route only the old server's subnet. The kernel chooses the server's address for programs.
+  const server = links
+    .filter(({ name }) => containers.length > 0 && name === DEVICE_LINK)
+    .flatMap(({ addresses }) => addresses.flatMap(({ cidr }) => networkOf(cidr) ?? []))
+    .find(({ family, prefix }) => family === 4 && prefix < 32);
+  const serverChain = (subnet: Cidr): Chain => {
+    const own = ownAddresses(table, links, 4);
+    const ordered = new Set([...own.filter((address) => isInCidr(subnet, address)), ...own]);
+    return { name: "server_source", rules: ownSourceRules(table, [...ordered], sets) };
+  };
   return [
     ...(hasMapped ? mappedChains() : []),
+    ...(server === undefined ? [] : [serverChain(server)]),
     step("device_own_source", [
       ...toMapped(table).map((match) => `iifname ${DEVICE_NAME} ${match} ${keepSource(4)}`),
       `oifname != ${DEVICE_NAME} return`,
@@ -265,6 +285,9 @@ function sourceChains({ table, links, containers }: DeviceInput, sets: AddressSe
       // would choose.
       `iifname ${VETH_NAME} ${keepSource(4)}`,
       ...(hasMapped ? ["ip daddr @seeing_mapped4 jump device_mapped_source"] : []),
+      ...(server === undefined
+        ? []
+        : fromContainers(containers).map((match) => `${match} ip daddr ${formatCidr(server)} jump server_source`)),
       ...fromHost.map((match) => `${match} jump own_source`),
       `ip saddr @own4 ${keepSource(4)}`,
     ]),

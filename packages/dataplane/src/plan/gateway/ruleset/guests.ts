@@ -1,4 +1,4 @@
-import { isContainerBridge } from "@arctic/core/internal";
+import { isContainerBridge } from "@arctic/core/internal/base";
 import { overlaps } from "@arctic/core/match";
 import { type Cidr, formatCidr, outermost } from "../../../base/addresses/cidr.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
@@ -9,6 +9,7 @@ import { addressIn, type Chain } from "../../nftables/nft-objects.ts";
 import type { Captures } from "../routing/captures.ts";
 import { VETH_NAME } from "./expressions.ts";
 import { step } from "./stages.ts";
+import { IS_TRACE } from "./veth-traffic.ts";
 
 /** The host's chains for the containers and virtual machines that run on it. Pure. */
 
@@ -72,7 +73,7 @@ function bridgeZoneChains({ devices }: RouteTable, { routes }: Captures, links: 
     ];
     return `iifname "${name}" ether daddr != { ${own.join(", ")} } goto bridged`;
   });
-  const matches = [...addressIn("daddr", far), ...addressIn("saddr", far), ...errorsAbout(far)];
+  const matches = [...addressIn("daddr", far), ...addressIn("saddr", far), ...errorsAbout(far), IS_TRACE];
   return [
     step("bridge_zone", crossing),
     { name: "bridged", rules: matches.map((match) => `${match} ct zone set ${BRIDGE_ZONE}`) },

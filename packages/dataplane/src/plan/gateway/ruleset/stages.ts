@@ -204,8 +204,8 @@ export const STAGES = [
     steps: [
       "clear_marks",
       "veth_routed",
-      "trace_answered",
       BYSTANDERS,
+      "trace_answered",
       "leaving",
       "untracked_routed",
       "device_routed",

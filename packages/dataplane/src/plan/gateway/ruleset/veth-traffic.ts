@@ -99,7 +99,7 @@ const VETH_CHAINS: readonly Chain[] = [
   ]),
 ];
 
-const IS_TRACE = `meta l4proto { icmp, ${ICMPV6} } @th,64,64 0x${TRACE_PAYLOAD}`;
+export const IS_TRACE = `meta l4proto { icmp, ${ICMPV6} } @th,64,64 0x${TRACE_PAYLOAD}`;
 
 /**
  * Drops the replies to a trace's ping, which would follow the default route towards the client. A late reply has no
