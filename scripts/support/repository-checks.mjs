@@ -14,7 +14,7 @@ export async function pathsOfThisMachine() {
   if (code !== 0) return `git could not list the tracked files: ${output}`;
   const paths = machinePaths();
   if (paths.length === 0) return undefined;
-  const pattern = new RegExp(`(?<![\\w./-])(?:${paths.map(escaped).join("|")})(?![\\w.-])`);
+  const pattern = new RegExp(`(?<![\\w./-])(?:${paths.map(RegExp.escape).join("|")})(?![\\w.-])`);
   const found = output.split("\0").filter((path) => path !== "" && pattern.test(textOf(path)));
   return found.length === 0
     ? undefined
@@ -24,10 +24,6 @@ export async function pathsOfThisMachine() {
 /** This machine's paths, except for single-segment paths such as /src or /root, which a text may contain on purpose. */
 function machinePaths() {
   return [root, homedir()].filter((path) => path.split("/").length > 2);
-}
-
-function escaped(text) {
-  return text.replace(/[\\^$.*+?()[\]{}|/-]/g, "\\$&");
 }
 
 /** The file's text. Empty if the file is missing from the work tree or is not text. */

@@ -50,6 +50,8 @@ function probesOf({ site, address, clients, isFullTunnel, isDualStack, hasRouter
     ...machines.filter((one) => one.address.startsWith(`${lan}.`)).flatMap((one) => both("laptop", one.address)),
     ...(layout === "router" ? machines.flatMap(({ name }) => both(name, laptop)) : []),
     ...(hasRouter ? [...both("laptop", BEHIND_PHONE.address), tcp(SERVER, BEHIND_PHONE.address)] : []),
+    ...(hasRouter && container ? [tcp(container.name, BEHIND_PHONE.address)] : []),
+    tcp(SERVER, phone),
     ...(isFullTunnel
       ? [...both("laptop", WEB), { ...tcp("internet", site.publicAddress, FORWARDED_PORT), mayStop: forward }]
       : []),

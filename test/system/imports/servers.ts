@@ -108,7 +108,7 @@ export function serverOf(seed: number): Server {
       peer: NAMINGS[naming].replaceAll("NAME", name).replace("BODY", body.join("\n")),
     };
   });
-  const own = `Address = ${address}/${length}${isDualStack ? `${pick([", ", " "])}${SERVER_IPV6}/64` : ""}`;
+  const own = `Address = ${pick(["", "10.44.0.1/24, "])}${address}/${length}${isDualStack ? `${pick([", ", " "])}${SERVER_IPV6}/64` : ""}`;
   const head = ["[Interface]", `PrivateKey = ${keys.privateKey}`, own, `ListenPort = ${port}`, ""].join("\n");
   const drawn = Object.entries({ layout: site.layout, cidr, port, naming, spelling, wide, ...features });
   const exactFile = head + clients.map(({ peer }) => peer).join("");

@@ -37,7 +37,8 @@ async function receive(
 ): Promise<{ digest: string; bytes: number }> {
   const hash = createHash("sha256");
   let bytes = 0;
-  for await (const piece of socket) {
+  // By default, the end of the iteration destroys the socket, although its other direction is still open.
+  for await (const piece of socket.iterator({ destroyOnReturn: false })) {
     hash.update(piece);
     bytes += piece.length;
     onProgress?.(bytes);

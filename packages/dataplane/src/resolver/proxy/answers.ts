@@ -1,9 +1,9 @@
 /**
  * Decides who answers a query, and what the client may see of a server's reply. Pure.
  *
- * An internal name is a name to which Arctic gives addresses. No reply may tell a cache where that name leads in public:
- * a cache follows a CNAME for every type (RFC 1034 section 3.6.2), keeps each record of a chain under its own name, and
- * HTTPS and SVCB records contain addresses (RFC 9460).
+ * An internal name is a name to which Arctic gives addresses, or a name in a forwarded domain. No reply may tell a cache
+ * where that name leads in public: a cache follows a CNAME for every type (RFC 1034 section 3.6.2), keeps each record of a
+ * chain under its own name, and HTTPS and SVCB records contain addresses (RFC 9460).
  */
 import {
   CLASS_IN,
@@ -75,10 +75,15 @@ export function udpLimitOf({ additionals }: Message): number {
 }
 
 /** Returns the reply for the client, which is the same object if nothing must change. */
-export function filterReply(view: View, { mappings }: Forward, reply: Message): Message {
+export function filterReply(view: View, { servers, mappings }: Forward, reply: Message): Message {
   if (!isQuery(reply)) return reply;
-  const isOverridden = (name: string): boolean =>
-    addressesOf(view, name) !== undefined && routeOf(view, name).type !== "local";
+  const isOverridden = (name: string): boolean => {
+    const route = routeOf(view, name);
+    if (route.type === "local") return false;
+    const isOfOtherDomain =
+      route.type === "forward" && route !== view.routes.get("*") && route.servers.join() !== servers.join();
+    return isOfOtherDomain || addressesOf(view, name) !== undefined;
+  };
   const flat = flatten(reply, isOverridden);
   const filter = (records: readonly ResourceRecord[]): readonly ResourceRecord[] => {
     const kept = records
@@ -107,8 +112,9 @@ function flatten(reply: Message, isOverridden: (name: string) => boolean): Messa
     authorities: [],
     additionals: reply.additionals.filter(({ type }) => type === TYPE.OPT),
   };
-  // The chain's target exists only in Arctic. A cache may follow the chain, and without an SOA it keeps no denial.
-  if (isMissing && !isAsked) return bare;
+  // The chain's target exists only inside, and a cache may follow the chain. Without an SOA, dnsmasq denies the target
+  // for the chain's TTL.
+  if (isMissing && !isAsked) return { ...bare, answers: answers.map((record) => ({ ...record, ttl: 0 })) };
   const ttl = Math.min(...answers.map((record) => record.ttl));
   const results = answers.filter(({ type }) => type === question.type && type !== TYPE.CNAME);
   return {

@@ -57,19 +57,23 @@ test.each([
   expect(decision.type === "reply" ? rcodeOf(decision.reply) : (decision as Forward).servers[0]).toBe(expected);
 });
 
-test("a flattened answer is not marked as authenticated", () => {
-  const chain = [cname("www.example.org", "wiki.example.org"), address("wiki.example.org")];
-  expect(filterReply(VIEW, UPSTREAM, messageOf("www.example.org", FLAG.AD, ...chain))).toEqual(
-    messageOf("www.example.org", 0, address("www.example.org")),
-  );
-});
+test.each(["wiki.example.org", "git.corp.example.net"])(
+  "a public chain to %s is flattened, and not marked as authenticated",
+  (target) => {
+    const chain = [cname("www.example.org", target), address(target)];
+    expect(filterReply(VIEW, UPSTREAM, messageOf("www.example.org", FLAG.AD, ...chain))).toEqual(
+      messageOf("www.example.org", 0, address("www.example.org")),
+    );
+  },
+);
 
 test.each([
-  ["db.lab.arctic.internal", RCODE.NOERROR],
-  ["wiki.example.org", RCODE.NXDOMAIN],
-])("a CNAME to %s stays if only Arctic knows that name", (target, rcode) => {
+  ["db.lab.arctic.internal", RCODE.NOERROR, 60],
+  ["wiki.example.org", RCODE.NXDOMAIN, 0],
+  ["git.corp.example.net", RCODE.NXDOMAIN, 0],
+])("a CNAME to %s stays if only Arctic knows that name, but no cache keeps a denial", (target, rcode, ttl) => {
   const reply = messageOf("www.example.org", rcode, cname("www.example.org", target));
-  expect(filterReply(VIEW, UPSTREAM, reply)).toEqual(reply);
+  expect(filterReply(VIEW, UPSTREAM, reply)).toMatchObject({ flags: rcode, answers: [{ ...reply.answers[0], ttl }] });
 });
 
 test("the cache keeps a positive reply with its flag AD until its TTL ends, and keeps no denial", () => {

@@ -1,12 +1,4 @@
-import {
-  type Cidr,
-  formatCidr,
-  type IpAddress,
-  isInCidr,
-  networkOf,
-  parseCidr,
-  single,
-} from "../../../base/addresses/cidr.ts";
+import { type Cidr, formatCidr, type IpAddress, parseCidr, single } from "../../../base/addresses/cidr.ts";
 import { FORBIDDEN_NETWORKS } from "../../../base/addresses/forbidden-addresses.ts";
 import type { SiteReport } from "../../contract/gateway-report.ts";
 import { partsIn, policyWithinSite, realRules, withHostRules } from "../../contract/mapped-addresses.ts";
@@ -15,7 +7,6 @@ import { type AllowedMatch, atOtherSites, type RouteTable } from "../../contract
 import type { HostConfig } from "../../desired/host-info.ts";
 import type { HostLink } from "../../desired/host-links.ts";
 import { HOST_MARK, HOST_MARK_MASK, LABEL, markText } from "../../desired/mark.ts";
-import { DEVICE_LINK } from "../../desired/names.ts";
 import {
   AddressSets,
   AS_ANSWERED,
@@ -31,6 +22,7 @@ import type { TableParts } from "../../nftables/nft.ts";
 import { addressIn, type Chain, IS_FIRST, intervalSet } from "../../nftables/nft-objects.ts";
 import { DEVICE_NAME, keepSource, linkSet, setMark, VETH_NAME } from "./expressions.ts";
 import { type Containers, fromContainers, toContainers } from "./guests.ts";
+import { importedSources } from "./imported-sources.ts";
 import { ownAddresses, ownSourceRules } from "./own-networks.ts";
 import { REDIRECTED_QUERY } from "./resolver.ts";
 import { step } from "./stages.ts";
@@ -264,19 +256,10 @@ function sourceChains({ table, links, containers }: DeviceInput, sets: AddressSe
       ],
     },
   ];
-  // An imported client's file may route only the old server's subnet. The kernel chooses the server's address for programs.
-  const server = links
-    .filter(({ name }) => containers.length > 0 && name === DEVICE_LINK)
-    .flatMap(({ addresses }) => addresses.flatMap(({ cidr }) => networkOf(cidr) ?? []))
-    .find(({ family, prefix }) => family === 4 && prefix < 32);
-  const serverChain = (subnet: Cidr): Chain => {
-    const own = ownAddresses(table, links, 4);
-    const ordered = new Set([...own.filter((address) => isInCidr(subnet, address)), ...own]);
-    return { name: "server_source", rules: ownSourceRules(table, [...ordered], sets) };
-  };
+  const imported = importedSources(table, links, containers, sets);
   return [
     ...(hasMapped ? mappedChains() : []),
-    ...(server === undefined ? [] : [serverChain(server)]),
+    ...imported.chains,
     step("device_own_source", [
       ...toMapped(table).map((match) => `iifname ${DEVICE_NAME} ${match} ${keepSource(4)}`),
       `oifname != ${DEVICE_NAME} return`,
@@ -285,9 +268,7 @@ function sourceChains({ table, links, containers }: DeviceInput, sets: AddressSe
       // would choose.
       `iifname ${VETH_NAME} ${keepSource(4)}`,
       ...(hasMapped ? ["ip daddr @seeing_mapped4 jump device_mapped_source"] : []),
-      ...(server === undefined
-        ? []
-        : fromContainers(containers).map((match) => `${match} ip daddr ${formatCidr(server)} jump server_source`)),
+      ...imported.rules,
       ...fromHost.map((match) => `${match} jump own_source`),
       `ip saddr @own4 ${keepSource(4)}`,
     ]),

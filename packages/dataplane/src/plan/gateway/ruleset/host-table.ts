@@ -80,7 +80,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));
   if (hasDevices) parts.push(deviceParts({ table, site, links, containers, config }));
   if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(devicePort));
-  if (ruleset.resolver !== undefined) parts.push(resolverParts(ruleset.resolver, hasDevices));
+  if (ruleset.resolver !== undefined) parts.push(resolverParts(ruleset.resolver, hasDevices, containers));
   if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
   parts.push(...[internetIpv6Parts(table, hostInfo) ?? []].flat());
   return staged(parts, config, bystanderExemptions(links));

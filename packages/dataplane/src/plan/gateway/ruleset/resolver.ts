@@ -9,6 +9,7 @@ import type { TableParts } from "../../nftables/nft.ts";
 import { expiring, FAMILIES, FAMILY, intervalSet, setOf } from "../../nftables/nft-objects.ts";
 import type { ResolverAddresses } from "../routing/resolver-addresses.ts";
 import { DEVICE_NAME, linkSet, OUR_LINKS } from "./expressions.ts";
+import type { Containers } from "./guests.ts";
 import { step } from "./stages.ts";
 
 const TCP_OR_UDP = "meta l4proto { tcp, udp }";
@@ -28,7 +29,11 @@ const GUARD_RULES = [`${TO_RESOLVER} iifname != "lo" ct status dnat return`, `${
 export const RESOLVER_GUARD: TableParts = { sets: [], chains: [step("resolver_guard", GUARD_RULES)] };
 
 /** Builds the steps that redirect port 53. Pure. */
-export function resolverParts(addresses: ResolverAddresses, hasDevices: boolean): TableParts {
+export function resolverParts(
+  addresses: ResolverAddresses,
+  hasDevices: boolean,
+  containers: readonly Containers[],
+): TableParts {
   const { served, target, uplinks, lans, restricted } = addresses;
   const ends = [
     ...served.map(({ address }) => ({ dialled: formatAddress(address), address })),
@@ -64,7 +69,7 @@ export function resolverParts(addresses: ResolverAddresses, hasDevices: boolean)
     step("resolver_guard", [`${FROM_RESTRICTED} ${TCP_OR_UDP} th dport ${RESOLVER_PORT} drop`, ...GUARD_RULES]),
   ];
   const sets = FAMILIES.flatMap((family) => [
-    intervalSet("dns_lans", family, lans),
+    intervalSet("dns_lans", family, [...lans, ...containers.map(({ subnet }) => subnet)]),
     setOf(`${CLIENT_SET}${family}`, `${FAMILY[family].type}; ${expiring("1d")}`, []),
   ]);
   return { sets: [...sets, intervalSet("dns_restricted", 4, restricted)], chains };
