@@ -30,8 +30,6 @@ export interface ServerClient {
   /** Each has a prefix length, and may have host bits. */
   readonly allowedIps: readonly string[];
   readonly keepaliveS: number | undefined;
-  /** Whether the server dials the client. */
-  readonly hasEndpoint: boolean;
   readonly isDisabled: boolean;
 }
 
@@ -173,7 +171,6 @@ function clientsOf(sections: readonly Section[], labels: readonly (string | unde
       presharedKey: keyIn(section, "PresharedKey"),
       allowedIps: addressesIn(section, "AllowedIPs"),
       keepaliveS: keepaliveIn(section),
-      hasEndpoint: section.settings.some(({ key }) => key === "Endpoint"),
       isDisabled,
     };
   });

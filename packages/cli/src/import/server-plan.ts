@@ -34,9 +34,11 @@ export interface ServerPlan {
   readonly changes: PolicyChange[];
   /** A sentence for each part of the file that is not carried over. */
   readonly omissions: string[];
-  /** The clients that may not work as before, because of an omission of their own. */
-  readonly doubtful: string[];
 }
+
+/** Every import has this omission, because the file does not show the host's firewall. */
+export const PORT_FORWARDS =
+  "any port forward from the internet to a client: let a reverse proxy on the gateway connect to the client instead";
 
 const HOOK = "Arctic never runs these commands. Move their firewall and NAT rules to the host's own firewall";
 const CONSEQUENCES: Readonly<Record<string, string>> = {
@@ -59,11 +61,6 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
   const holderByAddress = new Map(devices.map(({ address, name }) => [address, `the device ${name}`]));
   const newName = nameAllocator(cluster, groups);
   const omissions = omissionsOf(file);
-  const doubtful = new Set<string>();
-  const omit = (client: string, text: string): void => {
-    doubtful.add(client);
-    omissions.push(text);
-  };
   const replaced = standInsOf(file, target);
   const lasting = networks.filter((network) => !replaced.includes(network));
   const routedByLine = new Map<number, readonly Cidr[]>();
@@ -72,12 +69,12 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
     const existing = deviceByKey.get(public_key);
     if (existing !== undefined) {
       if (existing.peer_id !== gateway.id)
-        omit(existing.name, `${existing.name} (line ${line}): it is a device of another gateway`);
+        omissions.push(`${existing.name} (line ${line}): it is a device of another gateway`);
       return [];
     }
     const revoked = revokedByKey.get(public_key);
     if (revoked !== undefined && !reinstates) {
-      omit(revoked, `${revoked} (line ${line}): its key was revoked. To admit such keys, add --reinstate`);
+      omissions.push(`${revoked} (line ${line}): its key was revoked. To admit such keys, add --reinstate`);
       return [];
     }
     const { address, routed } = addressesOf(client, file);
@@ -106,10 +103,9 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
       );
     const ipv6 = client.allowedIps.filter(isIpv6).map(hostOrNetwork).filter(isClientIpv6);
     const name = newName(nameLike(label ?? "") ?? `client-${address?.replaceAll(".", "-") ?? line}`);
-    if (client.hasEndpoint) doubtful.add(name);
     const [network, ...more] = routed.flatMap((cidr) => {
       const why = whyNotRouted(cidr, lasting);
-      if (why !== undefined) omit(name, `${formatCidr(cidr)} behind ${name}: ${why}`);
+      if (why !== undefined) omissions.push(`${formatCidr(cidr)} behind ${name}: ${why}`);
       return why === undefined ? formatCidr(cidr) : [];
     });
     const description = label?.toLowerCase() === name ? undefined : label;
@@ -127,7 +123,7 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
     const device = { type: "device", name, value, if_new: true, reinstate: reinstates } as const;
     return client.isDisabled ? [device, { type: "suspension", name, value: {} }] : [device];
   });
-  if (changes.length === 0) return { changes, omissions, doubtful: [...doubtful] };
+  if (changes.length === 0) return { changes, omissions };
   const deletions = replaced.map(({ name, etag }) => ({ type: "network", name, value: null, if_match: etag }) as const);
   // Only the first import keeps the server's address, so that a later one does not undo the operator's deletion.
   const isFirst = file.clients.every(({ publicKey }) => !deviceByKey.has(publicKey));
@@ -146,7 +142,7 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
     };
     return [{ type: "network", name: newName(hostNetworkName(nameFrom(gateway.name, "server"))), value, if_new: true }];
   });
-  return { changes: [...deletions, ...own, ...changes], omissions, doubtful: [...doubtful] };
+  return { changes: [...deletions, ...own, ...changes], omissions };
 }
 
 /**
@@ -234,9 +230,7 @@ function omissionsOf({ ignored, addresses, clients }: ServerFile): string[] {
     );
   if (clients.some(({ allowedIps }) => allowedIps.some(isIpv6)))
     omissions.push("IPv6 inside the tunnel: the gateway refuses it, so programs fall back to IPv4");
-  omissions.push(
-    "any port forward from the internet to a client: let a reverse proxy on the gateway connect to the client instead",
-  );
+  omissions.push(PORT_FORWARDS);
   return omissions;
 }
 

@@ -64,6 +64,12 @@ function store(peer: LocalPeer, imported_server: LocalMetadata["imported_server"
 async function isPortTaken(call: Pick<Call<"putImportedServer">, "context">, port: number): Promise<boolean> {
   const devices = await askDataplane(call, (dataplane) => dataplane.devices({}));
   if (devices.missing !== undefined) throw new Refusal("CONFLICT", devices.missing);
+  const { tunnel } = await askDataplane(call, (dataplane) => dataplane.identity());
+  if (tunnel.port === port)
+    throw new Refusal(
+      "CONFLICT",
+      `UDP port ${port} is also the port of this gateway's tunnel to other sites: set ARCTIC_TUNNEL_PORT to another port, and restart the data plane`,
+    );
   return (await askDataplane(call, (dataplane) => dataplane.devices({ check_port: port }))).is_port_taken === true;
 }
 

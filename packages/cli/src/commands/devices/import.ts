@@ -23,7 +23,7 @@ import { readDeviceList } from "../../import/device-list.ts";
 import { failureAt } from "../../import/failure-at.ts";
 import { oldAccessLines } from "../../import/old-access.ts";
 import { isServerFile, readServerFile, type ServerFile } from "../../import/server-file.ts";
-import { planServerImport } from "../../import/server-plan.ts";
+import { PORT_FORWARDS, planServerImport } from "../../import/server-plan.ts";
 import type { GlobalFlags } from "../../oclif/base-command.ts";
 import { directClient } from "../../session/direct-client.ts";
 import { pickPeer } from "../../session/pick.ts";
@@ -109,7 +109,7 @@ export default class DevicesImport extends PolicyCommand {
       reinstates: flags.reinstate === true,
       cluster: (await observeAccess(client)) as ObservedAccess,
     };
-    const { changes, omissions, doubtful } = planServerImport(file, target);
+    const { changes, omissions } = planServerImport(file, target);
     say(oneLine(`${gateway.name} takes the server's key and UDP port ${port}.`));
     const notes = [
       ...omissions.map((text) => `Not carried over: ${text}.`),
@@ -125,10 +125,9 @@ export default class DevicesImport extends PolicyCommand {
     const unchanged = is_changed ? "Stored the server's keys and port. The file has no new devices." : NOTHING_NEW;
     const advice =
       added.length === 0 ? [] : oldAccessLines({ ...target, cluster: (await observeAccess(client)) as ObservedAccess });
-    const claim =
-      doubtful.length === 0
-        ? "Existing files keep working."
-        : `${shortNames(doubtful)} may not work as before, for the reasons above. The other files keep working.`;
+    const claim = omissions.every((text) => text === PORT_FORWARDS)
+      ? "Existing files keep working."
+      : "They need no new files, but may depend on what was not carried over.";
     this.print(flags, { added, not_carried_over: omissions }, () =>
       added.length === 0
         ? unchanged

@@ -64,6 +64,14 @@ export class ConnectFirst {
     return this.#pendingByClient.size > 0;
   }
 
+  /**
+   * Ends the attempts that the exit has not answered. Another worker gets the clients' next SYNs, and two attempts for one
+   * client would collide at the exit.
+   */
+  abandonUnanswered(): void {
+    for (const pending of [...this.#pendingByClient.values()]) if (!pending.isAnswered) pending.abandon("cancelled");
+  }
+
   /** Moves this service's pending connections to their next exit. */
   failOver(serviceId: string): void {
     for (const pending of [...this.#pendingByClient.values()])
@@ -172,6 +180,10 @@ class PendingConnection {
     return performance.now() - this.#startedAt;
   }
 
+  get isAnswered(): boolean {
+    return this.#isAnswered;
+  }
+
   /** The service whose exit is currently connecting. */
   get service(): PegasusService | undefined {
     return this.#exit?.service;
@@ -252,8 +264,10 @@ class PendingConnection {
   take(fd: number): void {
     const exit = this.#exit;
     this.#end();
+    // The server has just answered another client. An old attempt may time out before it repeats its SYN.
+    const isStale = !this.#isAnswered && this.ageMs > TIMERS.synRepeatMs;
     if (exit === undefined) resetSocket(fd);
-    else if (exit.pending !== undefined && !exit.pending.flow.request.isHandshakeOnly)
+    else if (exit.pending !== undefined && !exit.pending.flow.request.isHandshakeOnly && !isStale)
       this.#options.splice(fd, exit.service, exit.pending);
     else {
       exit.pending?.flow.reset("cancelled");

@@ -177,6 +177,7 @@ export class Entry {
   }
 
   stopListening(): void {
+    this.#connectFirst.abandonUnanswered();
     this.#servers.stop();
   }
 
