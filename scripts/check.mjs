@@ -106,7 +106,7 @@ async function inParallel(all, lanes) {
     for (let next = queue.shift(); next; next = queue.shift()) {
       const { message, find } = next;
       const run = async () => {
-        const output = await find();
+        const output = await Promise.try(find).catch((error) => error.stack);
         if (output !== undefined) {
           failures.push({ message, output });
           throw new Error(message);

@@ -77,7 +77,7 @@ export async function unusedRequiredPackages() {
   const unused = [];
   for (const [name, files] of Object.entries(REQUIRED_PACKAGES)) {
     const listed = await capture("git", ["-c", `safe.directory=${root}`, "ls-files", "-z", "--", files]);
-    const valueImport = new RegExp(`^import (?!type )[^;]*? from "${escaped(name)}["/]`, "m");
+    const valueImport = new RegExp(`^import (?!type )[^;]*? from "${RegExp.escape(name)}["/]`, "m");
     if (!listed.output.split("\0").some((path) => valueImport.test(textOf(path))))
       unused.push(`${name}: no file in ${files} imports it`);
   }
