@@ -108,7 +108,9 @@ export function serverOf(seed: number): Server {
       peer: NAMINGS[naming].replaceAll("NAME", name).replace("BODY", body.join("\n")),
     };
   });
-  const own = `Address = ${pick(["", "10.44.0.1/24, "])}${address}/${length}${isDualStack ? `${pick([", ", " "])}${SERVER_IPV6}/64` : ""}`;
+  // The kernel calls the network behind the phone from the first address, which the phone must route.
+  const otherSubnet = pick([false, true]) && !hasRouter ? "10.44.0.1/24, " : "";
+  const own = `Address = ${otherSubnet}${address}/${length}${isDualStack ? `${pick([", ", " "])}${SERVER_IPV6}/64` : ""}`;
   const head = ["[Interface]", `PrivateKey = ${keys.privateKey}`, own, `ListenPort = ${port}`, ""].join("\n");
   const drawn = Object.entries({ layout: site.layout, cidr, port, naming, spelling, wide, ...features });
   const exactFile = head + clients.map(({ peer }) => peer).join("");
