@@ -254,7 +254,10 @@ export class Engine {
   async spreadOwnRecords(): Promise<void> {
     const check = beginSyncCheck(this.node);
     const dialled = new Set<PeerId>();
-    while (clock.elapsedMs() < this.#ownSpreadUntil && isGreeted(this)) {
+    // The only link may be replaced meanwhile, so a member that is reached counts before it is greeted.
+    const hasReader = () =>
+      this.node.peers.list().some(({ hashes, reachedBy }) => hashes !== undefined || reachedBy > 0);
+    while (clock.elapsedMs() < this.#ownSpreadUntil && hasReader()) {
       const unmet = this.node.peers.list().filter(({ standing, hashes, reachedBy, reachability, peerId }) => {
         const mayRun = reachedBy > 0 || (reachability !== "unreachable" && this.#addressOf(peerId) !== undefined);
         return standing === "member" && hashes === undefined && mayRun;
