@@ -23,6 +23,7 @@ export function namesOf(checkout) {
     ...settingsOf(packages, read("docs/reference/cli.md")),
     ...commandsOf(JSON.parse(read("packages/cli/dist/oclif.manifest.json")), pages.join("\n")),
     ...routesOf(JSON.parse(read("docs/openapi.json"))),
+    ...composeKeysOf(checkout),
   ];
 }
 
@@ -127,6 +128,20 @@ function* routesOf({ paths, components }) {
         yield* fieldsOf(`${route}: response`, schema, "response", true);
     }
   }
+}
+
+const PRINT_COMPOSE_SCHEMA = `import { toJSONSchema } from "zod";
+import { fileSchema } from "./src/compose/schema.ts";
+process.stdout.write(JSON.stringify(toJSONSchema(fileSchema, { io: "input", unrepresentable: "any" })));`;
+
+/** The keys of a compose file. The CLI's bundle exports nothing, so its source is asked. */
+function composeKeysOf(checkout) {
+  const args = ["--conditions=arctic-source", "--input-type=module", "-e", PRINT_COMPOSE_SCHEMA];
+  const schema = execFileSync(pinnedNode(), args, { cwd: join(checkout, "packages/cli"), encoding: "utf8" });
+  return [
+    { name: "compose", traits: [], isShown: true },
+    ...fieldsOf("compose: file", JSON.parse(schema), "request", true),
+  ];
 }
 
 /** A caller relies on the values that a request may have, and on the fields that a reply always has. */

@@ -72,7 +72,8 @@ const peerSchema = z.strictObject({
   relay: yesOrNo.optional(),
 });
 
-const fileSchema = z.strictObject({
+/** The release check records its keys. */
+export const fileSchema = z.strictObject({
   version: z
     .string()
     .regex(/^v?1$/i, "must be v1. If a newer version of arctic wrote this file, use that version")
