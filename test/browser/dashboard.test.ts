@@ -85,6 +85,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await page.getByText("Correct the marked fields").waitFor();
     await page.locator(".wrong", { hasText: "Destinations" }).getByText("or the host 192.168.2.1/32").waitFor();
     await page.getByLabel("Destinations").fill("192.168.2.0/255.255.255.0");
+    await page.getByText(/^Opens .*192\.168\.2\.0\/24/).waitFor();
     await page.getByLabel("Limit for each direction").fill("1.000");
     await press("Save");
     await page.getByText("can mean 1 or 1000").waitFor();

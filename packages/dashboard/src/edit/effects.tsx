@@ -24,8 +24,20 @@ export async function effectsAfter(
     body: { changes, services: services.length > 0 ? services : undefined },
   });
   if (effects === undefined) return [];
+  return linesOf(effects, effectWarnings(effects));
+}
+
+/** Returns what a service opens and closes beyond the rules. Throws the agent's refusal. */
+export async function effectsOfService(body: object): Promise<string[]> {
+  return linesOf(await request("POST", "/v1/services/check", { body }));
+}
+
+export function linesOf(
+  effects: Record<"opens" | "closes", readonly string[]>,
+  warnings: readonly string[] = [],
+): string[] {
   const lines = [
-    ...effectWarnings(effects),
+    ...warnings,
     ...effects.opens.map((path) => `Opens ${path}`),
     ...effects.closes.map((path) => `Closes ${path}`),
   ];
@@ -34,32 +46,42 @@ export async function effectsAfter(
 
 const TYPING_PAUSE_MS = 500;
 
-/** Shows the effects of the form around it while the user types. An invalid form has none: saving it shows its mistakes. */
+/** Shows the effects of the form around it while the user types. */
 export function LiveEffects({ changeIn }: { changeIn(form: TypedForm): object }) {
   const place = useRef<HTMLDivElement>(null);
+  const [inputs, setInputs] = useState(0);
+  const form = place.current?.closest("form");
+  useEffect(() => {
+    const around = place.current?.closest("form");
+    const count = (): void => setInputs((before) => before + 1);
+    around?.addEventListener("input", count);
+    return () => around?.removeEventListener("input", count);
+  }, []);
+  const read = async () => (form && inputs > 0 ? effectsOf(changeIn(typedForm(form)) as PolicyChange) : []);
+  return (
+    <div ref={place}>
+      <Effects input={inputs} read={read} />
+    </div>
+  );
+}
+
+/** Reads the effects once `input` has stopped changing. An invalid input has none: saving it shows its mistakes. */
+export function Effects({ input, read }: { readonly input: unknown; read(): Promise<readonly string[]> }) {
   const [lines, setLines] = useState<readonly string[]>([]);
   useEffect(() => {
-    const form = place.current?.closest("form");
-    if (!form) return undefined;
-    let latest: ReturnType<typeof setTimeout> | undefined;
-    const read = async () => effectsOf(changeIn(typedForm(form)) as PolicyChange);
-    const update = (): void => {
-      clearTimeout(latest);
-      setLines([]);
-      const timer = setTimeout(async () => {
-        const found = await read().catch(() => []);
-        if (latest === timer) setLines(found);
-      }, TYPING_PAUSE_MS);
-      latest = timer;
-    };
-    form.addEventListener("input", update);
+    let isCurrent = true;
+    setLines([]);
+    const timer = setTimeout(async () => {
+      const found = await read().catch(() => []);
+      if (isCurrent) setLines(found);
+    }, TYPING_PAUSE_MS);
     return () => {
-      clearTimeout(latest);
-      form.removeEventListener("input", update);
+      isCurrent = false;
+      clearTimeout(timer);
     };
-  }, []);
+  }, [input]);
   return (
-    <div ref={place} aria-live="polite">
+    <div aria-live="polite">
       {lines.length > 0 && (
         <Card title="What changes">
           <Lines lines={lines} />

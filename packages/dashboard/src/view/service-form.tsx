@@ -3,6 +3,7 @@ import { isUnknownField } from "@arctic/client/portable";
 
 import { useState } from "preact/hooks";
 import { RequestError, request } from "../api/request.ts";
+import { Effects, effectsOfService } from "../edit/effects.tsx";
 import { Card, Field } from "../parts/parts.tsx";
 import { showSavedService } from "../state/live.ts";
 import { nameOf } from "../state/names.ts";
@@ -196,6 +197,9 @@ export function ServiceForm({ state, service }: { readonly state: State; readonl
           />
         </Field>
       </Card>
+      {service === undefined && (
+        <Effects input={draft} read={() => effectsOfService({ ...bodyFrom(named), source_peer_id: draft.source })} />
+      )}
       {refusal !== undefined && (
         <p class="trouble" role="alert">
           {hasFieldError ? "Not saved. Correct the marked fields." : `Not saved: ${refusal.message}`}

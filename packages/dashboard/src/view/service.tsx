@@ -3,6 +3,8 @@ import { bytesText } from "@arctic/client/portable";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { linesOf } from "../edit/effects.tsx";
+import { Lines } from "../parts/confirm.tsx";
 import { Card, DescriptionList, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { setService } from "../state/live.ts";
 import { nameOf } from "../state/names.ts";
@@ -138,6 +140,7 @@ function DeleteButton({ service }: { readonly service: Service }) {
       <dialog ref={dialog} aria-labelledby="delete-title">
         <h2 id="delete-title">Delete {service.name}?</h2>
         <p>Its connections end at once, and its clients no longer reach the other network.</p>
+        <Lines lines={linesOf({ opens: service.closes, closes: service.opens })} />
         <Refusal error={refusal} />
         <div class="actions">
           <button type="button" onClick={() => dialog.current?.close()}>
