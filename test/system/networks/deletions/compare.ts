@@ -4,12 +4,13 @@
  * the flows must see the same as in the reference, and no packet may have left a gateway with a source other than its
  * uplink's address.
  */
+import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { makeHosts } from "@arctic/testkit/hosts/world.ts";
-import { formCluster } from "../cluster.ts";
+import { type Cluster, formCluster } from "../cluster.ts";
 import { tunnelsOf } from "../devices/tunnels.ts";
 import { commandsBetween } from "../model/commands.ts";
 import { familyOf, uplinkOf } from "../model/layout.ts";
@@ -46,14 +47,15 @@ async function play(sites: Sites): Promise<DeletionResult[]> {
   await wireUp(sites, SETUP);
   await Promise.all(SETUP.hosts.map(({ name }) => shell(sites, name, SITE_NAT)));
   const sentPackets = await watchWire(sites, SETUP);
-  const [change, streams] = await Promise.all([operatorOf(sites), startStreams(sites)]);
+  const [cluster, streams] = await Promise.all([formCluster(sites, SETUP), startStreams(sites)]);
+  const change = operatorOf(sites, cluster);
   const all = SITUATIONS.flatMap(({ targets }) => targets);
   const onInternet = namesOf(all.filter(({ place }) => place === "wire"));
   await streams("start", all.flatMap(flowsTo));
   const byRouters = await seenUntil(streams, (seen) => onInternet.every((name) => seen[name] !== undefined));
 
   const results: DeletionResult[] = [];
-  for (const { name, targets, before, after } of SITUATIONS) {
+  for (const { name, targets, before, after, crowd } of SITUATIONS) {
     const names = namesOf(targets);
     const likeRouters = (seen: Seen) => names.filter((flow) => seen[flow] === byRouters[flow]);
     const notCarried = (seen: Seen) => names.filter((flow) => [undefined, byRouters[flow]].includes(seen[flow]));
@@ -63,6 +65,7 @@ async function play(sites: Sites): Promise<DeletionResult[]> {
       await streams("reconnect", notCarried(seen));
       return notCarried(seen).length === 0;
     });
+    if (crowd !== undefined) await addCrowd(sites, cluster, crowd);
     await sentPackets();
     await change(after);
     const seen = await seenUntil(streams, (now) => isDeepStrictEqual(likeRouters(now), names));
@@ -80,9 +83,18 @@ async function play(sites: Sites): Promise<DeletionResult[]> {
   return results;
 }
 
-/** Forms the cluster. Returns a function that brings the cluster into a given state. */
-async function operatorOf(sites: Sites): Promise<(state: State) => Promise<void>> {
-  const cluster = await formCluster(sites, SETUP);
+async function addCrowd(sites: Sites, cluster: Cluster, length: number): Promise<void> {
+  for (const { name } of SETUP.hosts) {
+    const keyText = () => Buffer.concat([randomBytes(31), Buffer.alloc(1)]).toString("base64");
+    const rows = Array.from({ length }, (_, at) => `${name}-crowd${at},${keyText()}`);
+    const list = await sites.file(`${name}-crowd.csv`, ["name,public-key", ...rows].join("\n"));
+    await cluster.arctic(`devices import ${list} --peer ${name} --group crowd`);
+  }
+  await cluster.arctic("access allow --name crowd --from crowd --to crowd --ports https");
+}
+
+/** Returns a function that brings the cluster into a given state. */
+function operatorOf(sites: Sites, cluster: Cluster): (state: State) => Promise<void> {
   const tunnels = tunnelsOf(sites);
   let current = EMPTY;
   return async (state) => {

@@ -15,6 +15,8 @@ export interface Situation {
   readonly targets: readonly Target[];
   readonly before: State;
   readonly after: State;
+  /** Before the deletion, each gateway gets this many further laptops, which may all reach each other. They stay. */
+  readonly crowd?: number;
 }
 
 export const SETUP: Setup = {
@@ -53,6 +55,12 @@ const withDevice: State = {
   rules: [...toB, { name: "to-laptop", from: ["a"], to: ["laptop"], ports: "all", isProxied: true }],
 };
 
+const deviceDeletion = (port: number) => ({
+  targets: [{ place: "laptop" as const, address: addressIn(laptop.real, HOST.main), port }],
+  before: withDevice,
+  after: withFarNetwork,
+});
+
 export const SITUATIONS: readonly Situation[] = [
   {
     name: "the rules that lead a mapped network and an IPv6 network to the internet",
@@ -60,12 +68,7 @@ export const SITUATIONS: readonly Situation[] = [
     before: withInternet,
     after: withFarNetwork,
   },
-  {
-    name: "a device",
-    targets: [{ place: "laptop", address: addressIn(laptop.real, HOST.main), port: PORT.main }],
-    before: withDevice,
-    after: withFarNetwork,
-  },
+  { name: "a device", ...deviceDeletion(PORT.main) },
   {
     name: "the far network",
     targets: onBothPorts("pc-b", addressIn("10.71.3.", HOST.main)),
@@ -78,4 +81,5 @@ export const SITUATIONS: readonly Situation[] = [
     before: { ...EMPTY, services: ["direct"] },
     after: EMPTY,
   },
+  { name: "a device among 160,000 allowed pairs", ...deviceDeletion(PORT.other), crowd: 200 },
 ];
