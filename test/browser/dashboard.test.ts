@@ -105,7 +105,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     const { client } = cluster.at(1);
     const routes = [{ priority: 0, weight: 30, dest_cidr: "192.168.3.0/24" }];
     for (const { id } of await client.allServices()) await client.updateService(id, { routes });
-    await page.getByText("192.168.3.0/24").first().waitFor();
+    await page.getByRole("cell", { name: "192.168.3.0/24" }).first().waitFor();
     await follow("Edit");
     await press("Save");
     await page.getByRole("heading", { name: "office", exact: true }).waitFor();
@@ -121,7 +121,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await press("Save");
     await page.getByText("has changed since it was read").waitFor();
     await follow("Cancel");
-    await page.getByText("192.168.4.0/24").first().waitFor();
+    await page.getByRole("cell", { name: "192.168.4.0/24" }).first().waitFor();
   });
 
   it("does not delete a service that a colleague changes while the question is open", async () => {
