@@ -3,7 +3,7 @@
 export type { ConnectionEnd } from "./access-check/device-ends.ts";
 export { endAt, isAbsent, isLapsed, isLockedOut, missingRoute } from "./access-check/device-ends.ts";
 export { endsOf, isSameFamily, type NamedEnds, namedEndsOf, resolverVerdict } from "./access-check/named-ends.ts";
-export { checkTraffic } from "./access-check/topology.ts";
+export { checkTraffic, topologyOf } from "./access-check/topology.ts";
 export {
   type CheckedPair,
   connectionChecker,

@@ -85,6 +85,7 @@ export { accessMatrixOf } from "./queries/matrix.ts";
 export {
   clientAddresses,
   deadGatewayHop,
+  entriesFor,
   entryFor,
   fittingAddresses,
   gatewayFor,

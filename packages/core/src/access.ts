@@ -89,6 +89,7 @@ export {
 export type { EnrolledDevice, Person } from "./access/sign-in/enrolments.ts";
 export { type GatewayAddress, hostsIn, partsOf, type Selection, type Site } from "./access/sites.ts";
 export { ALL, type Approval, MOST } from "./access/values.ts";
+export { gatewaysOfContainer } from "./access/verdicts/containers.ts";
 export { followConnection } from "./access/verdicts/follow.ts";
 export { ownSourceOf } from "./access/verdicts/own-source.ts";
 export type { Followed, Hop, HopLeg, HopVerdict, Topology } from "./access/verdicts/topology.ts";

@@ -66,8 +66,22 @@ export function expectationsOf({ north, south }: Company): Expectation[] {
     ...answered([PHONE], lanServersAt(near)),
     ...refused([PHONE], gatewayServersAt(near)),
     ...refused(clientsAt(near), [toPhone]),
+    ...lookupsAt(near),
   ]);
 }
+
+/** Every gateway's resolver knows this name, which the probe `dns` asks for. */
+export const ALIAS = "files.test";
+
+/** A container asks its gateway's resolver at the gateway's own address, and at the fixed address. */
+const lookupsAt = ({ container, ownAddress }: Office): Expectation[] =>
+  container === undefined
+    ? []
+    : [ownAddress, "198.19.0.53"].map((server) => ({
+        machine: container.name,
+        probe: `dns ${server} ${LAPTOP.address}`,
+        outcome: "answered",
+      }));
 
 /** A container has its gateway's address. */
 const clientsAt = ({ gateway, container, ownAddress, machines }: Office): Machine[] => [

@@ -4,7 +4,16 @@ import { forwardPort } from "@arctic/testkit/layouts/wiring.ts";
 import { PROBE_SERVER, PROBES } from "@arctic/testkit/probes/probes.ts";
 import { must } from "../manual/support/commands.ts";
 import { makeSites, type Sites } from "../manual/support/sites.ts";
-import { type Company, callsOf, type Expectation, expectationsOf, LAPTOP, type Office, PHONE } from "./companies.ts";
+import {
+  ALIAS,
+  type Company,
+  callsOf,
+  type Expectation,
+  expectationsOf,
+  LAPTOP,
+  type Office,
+  PHONE,
+} from "./companies.ts";
 
 const PYTHON = ["/usr/bin/python3", "-S"];
 const SETTLE_LIMIT_MS = 40_000;
@@ -35,8 +44,25 @@ export async function compareCompany(company: Company): Promise<string[]> {
       )),
     );
     unmet.push(...(await unmetCalls(sites, company)));
-    return unmet.map(({ machine, probe, outcome, seen }) => `${machine} ${probe}: ${seen} instead of ${outcome}`);
+    return [
+      ...unmet.map(({ machine, probe, outcome, seen }) => `${machine} ${probe}: ${seen} instead of ${outcome}`),
+      ...(await wrongVerdicts(sites, north, south)),
+      ...(await wrongVerdicts(sites, south, north)),
+    ];
   });
+}
+
+/** At a container's gateway, `access check` and `trace` must say that the container reaches the other gateway. */
+async function wrongVerdicts(sites: Sites, { gateway, container, ownAddress }: Office, far: Office): Promise<string[]> {
+  if (container === undefined) return [];
+  const ask = (command: string): Promise<string> =>
+    must(sites, gateway.name, `arctic ${command} ${container.address} ${far.ownAddress} tcp/9000 2>&1 || true`);
+  const [verdict, trace] = await Promise.all([ask("access check"), ask("trace")]);
+  const isTraced = trace.startsWith(`${ownAddress} → ${far.ownAddress} port 9000, over ${gateway.name}`);
+  return [
+    ...(verdict.startsWith("allowed by the rule mesh") ? [] : [`${container.name} access check: ${verdict}`]),
+    ...(isTraced && /✓ destination/.test(trace) ? [] : [`${container.name} trace: ${trace}`]),
+  ];
 }
 
 async function connect(sites: Sites, { north, south }: Company): Promise<void> {
@@ -58,6 +84,8 @@ async function connect(sites: Sites, { north, south }: Company): Promise<void> {
   }
   for (const { name, address } of [LAPTOP, PHONE])
     await arctic(`devices add ${name} --peer north --address ${address} --out ${name}.conf`);
+  if ([north, south].some(({ container }) => container !== undefined))
+    await arctic(`names add files ${LAPTOP.address} --alias ${ALIAS}`);
   await arctic("access allow --name mesh --from all,laptop --to all,laptop,north.gateway,south.gateway");
   await arctic("access allow --name lans --from phone --to all");
   for (const { name } of [LAPTOP, PHONE]) {

@@ -246,7 +246,7 @@ KINDS = {
     "esp": lambda address: portless(address, socket.IPPROTO_ESP),
     "traceroute": traceroute,
     "http": lambda address: finds("a page", "busybox", "wget", "-qO-", f"http://{address}/page"),
-    "dns": lambda address: finds("192.0.2.7", "busybox", "nslookup", "-type=a", "files.test", address),
+    "dns": lambda address, expected="192.0.2.7": finds(expected, "busybox", "nslookup", "-type=a", "files.test", address),
     "ftp": lambda address: finds("a page", "busybox", "ftpget", address, "-", "page"),
     "tftp": lambda address: finds("a page", "busybox", "tftp", "-g", "-r", "page", "-l", "-", address),
 }

@@ -12,7 +12,7 @@ import {
   atSessionGateway,
   clientAddresses,
   deadGatewayHop,
-  entryFor,
+  entriesFor,
   gatewayFor,
   stepsOf,
   traceBothEnds,
@@ -175,7 +175,15 @@ async function entryPeer(
     peer: answer.peer,
     cidrs: answer.type === "answer" ? answer.value.networks.map(({ cidr }) => cidr) : [],
   }));
-  return entryFor(source.address, networks) ?? usual;
+  const entries = entriesFor(source.address, networks);
+  const [entry = usual] = entries;
+  if (entries.length > 1) {
+    const names = entries.map(({ name }) => name).join(", ");
+    say(
+      `${source.address} is ambiguous: ${names} all have its subnet. The trace starts at ${entry.name}; --peer chooses another.`,
+    );
+  }
+  return entry;
 }
 
 function tracerOf(client: Client, peers: readonly Peer[]) {

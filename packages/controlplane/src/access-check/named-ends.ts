@@ -3,6 +3,7 @@
 import {
   DEVICE_RESOLVER_ADDRESS,
   gatewayNamedBy,
+  gatewaysOfContainer,
   PROTOCOLS,
   parsePorts,
   serverWithAlias,
@@ -20,6 +21,7 @@ import { bodyOf, liveServices } from "../records/live-services.ts";
 import type { RecordView } from "../records/view.ts";
 import { type ConnectionEnd, endAt } from "./device-ends.ts";
 import { type HostClass, hostClassesOf } from "./host-classes.ts";
+import { topologyOf } from "./topology.ts";
 
 export interface NamedEnds {
   /** With the cluster's domain. */
@@ -132,11 +134,12 @@ export function resolverVerdict(
   const lan = policy.access.networks.find(
     ({ isInternet, addresses }) => !isInternet && isInCidr(addresses, traffic.source),
   );
-  const [gateway] = lan?.peer_ids ?? [];
-  if (lan === undefined || gateway === undefined) return undefined;
+  const owners = gatewaysOfContainer(traffic.source, topologyOf(peer));
+  const [gateway] = lan?.peer_ids ?? owners;
+  if (gateway === undefined || owners.length > 1) return undefined;
   const { name, problem } = gatewaysIn(peer.planSource())(gateway);
   const refused = (text: string) =>
-    lan.device === undefined || policy.access.check(traffic).rules.length > 0 ? undefined : { isAllowed: false, text };
+    lan?.device === undefined || policy.access.check(traffic).rules.length > 0 ? undefined : { isAllowed: false, text };
   if (!needsResolvers(policy))
     return refused(
       `${name} runs no resolver, because the cluster has no names: add a server with arctic names add NAME ADDRESS`,
@@ -144,7 +147,7 @@ export function resolverVerdict(
   if (problem !== undefined) return refused(problem);
   const isDns = traffic.port === 53 && (traffic.protocol === PROTOCOLS.udp || traffic.protocol === PROTOCOLS.tcp);
   const limit =
-    lan.enrolment === "lapsed" ? ", but without a lease only with public names and those of the sign-in" : "";
+    lan?.enrolment === "lapsed" ? ", but without a lease only with public names and those of the sign-in" : "";
   return isDns
     ? { isAllowed: true, text: `the resolver of ${name} answers its own site at ${DEVICE_RESOLVER_ADDRESS}${limit}` }
     : refused(`${DEVICE_RESOLVER_ADDRESS} is the resolver of ${name}, which accepts only udp/53 and tcp/53`);

@@ -26,6 +26,7 @@ export function topologyOf(
   const gateways = gatewaysIn(peer.planSource());
   let forwarding: Access | undefined;
   return {
+    self: peer.identity.peerId,
     access,
     gateways,
     domainsAllowing: (traffic) => {

@@ -113,11 +113,18 @@ export function deadGatewayHop({ name, is_agent_down, is_unknown }: Peer): Hop {
     : { name: "entry", status: "failing", text: `the client's gateway ${name} is down: see arctic status` };
 }
 
-/** Returns the peer whose network is the longest prefix match for a client's address. */
-export function entryFor(
-  source: string,
-  networks: readonly { readonly peer: Peer; readonly cidrs: readonly string[] }[],
-): Peer | undefined {
+type PeerNetworks = readonly { readonly peer: Peer; readonly cidrs: readonly string[] }[];
+
+/** Returns the first of {@link entriesFor}. */
+export function entryFor(source: string, networks: PeerNetworks): Peer | undefined {
+  return entriesFor(source, networks)[0];
+}
+
+/**
+ * Returns the peers whose network is the longest prefix match for a client's address. If the answering peer is one of
+ * them, returns only that peer.
+ */
+export function entriesFor(source: string, networks: PeerNetworks): Peer[] {
   const address = parseAnyAddress(source);
   const isAround = (cidr: string): boolean => {
     const network = networkOf(cidr);
@@ -126,7 +133,10 @@ export function entryFor(
   const containing = networks.flatMap(({ peer, cidrs }) =>
     cidrs.filter(isAround).map((cidr) => ({ peer, length: Number(cidr.split("/")[1]) })),
   );
-  return containing.sort((a, b) => b.length - a.length)[0]?.peer;
+  const longest = Math.max(...containing.map(({ length }) => length));
+  const peers = [...new Set(containing.filter(({ length }) => length === longest).map(({ peer }) => peer))];
+  const local = peers.find(({ is_local }) => is_local);
+  return local === undefined ? peers : [local];
 }
 
 const ORDER: readonly Hop["name"][] = ["service", "entry", "link", "tunnel", "exit", "destination"];

@@ -17,6 +17,7 @@ import {
   networkEntries,
   Refusal,
   resolverVerdict,
+  topologyOf,
 } from "@arctic/controlplane/agent";
 import { type PeerId, parseAddress } from "@arctic/core";
 import { ownSourceOf, PROTOCOLS } from "@arctic/core/access";
@@ -47,10 +48,10 @@ export const traceHandlers: Pick<Handlers, "trace"> = {
     const source = clientAmong(peer, sources, destination);
     if (destination === undefined) return reply({ source: source?.address, lookup, hops: [UNTRACED_HOP] });
     const asked = { ...body, ...(source && { source: source.address }), destination: destination.address };
-    const request = withOwnSource(peer, asked);
     const isExit = peer.dataplane.planned.some(
-      ({ service_id, role }) => service_id === request.service_id && role === "exit",
+      ({ service_id, role }) => service_id === asked.service_id && role === "exit",
     );
+    const request = isExit ? asked : withOwnSource(peer, asked);
     // The entry reports on the devices at both ends.
     const devices = maySeeDevices && !isExit ? await statesAtEnds(call.context, peer, source, destination) : undefined;
     const trace =
@@ -64,13 +65,13 @@ export const traceHandlers: Pick<Handlers, "trace"> = {
   },
 };
 
-/** Replaces an address of this gateway as the kernel does for the gateway's own programs. */
+/** Replaces the address of one of this gateway's programs or containers, as the kernel does. */
 function withOwnSource(peer: LocalPeer, request: TraceRequest): TraceRequest {
   const source = parseAddress(request.source ?? "");
   const destination = parseAddress(request.destination);
   if (source === undefined || destination === undefined) return request;
   const traffic = { source, destination, protocol: PROTOCOLS[request.protocol], port: request.port };
-  return { ...request, source: formatAddress(ownSourceOf(traffic, peer.policy.access)) };
+  return { ...request, source: formatAddress(ownSourceOf(traffic, topologyOf(peer))) };
 }
 
 /** Chooses one of a client's addresses. It prefers the destination's family, and then this gateway's own site. */

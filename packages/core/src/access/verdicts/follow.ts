@@ -8,16 +8,25 @@ import { isCarried } from "../access.ts";
 import { whyNotCarried } from "../gateways.ts";
 import type { Traffic } from "../match.ts";
 import type { Site } from "../sites.ts";
+import { gatewaysOfContainer } from "./containers.ts";
 import { ownSourceOf } from "./own-source.ts";
 import type { Asked, Followed, Outcome, Topology } from "./topology.ts";
 import { verdictOfUnnamed, verdictOutside } from "./unfiltered.ts";
 
 /** Follows a connection through the cluster. `traffic` has the addresses as other sites see them. Pure. */
 export function followConnection(traffic: Traffic, topology: Topology): Followed {
-  const source = ownSourceOf(traffic, topology.access);
+  const owners = gatewaysOfContainer(traffic.source, topology).map((peer) => topology.gateways(peer).name);
+  const client = formatAddress(traffic.source);
+  if (owners.length > 1) {
+    const reason = `ambiguous: the containers of ${owners.sort().join(", ")} all have addresses such as ${client}: ask the container's gateway, with --peer PEER`;
+    return { is_allowed: false, from: undefined, to: undefined, rules: [], services: [], reason };
+  }
+  const source = ownSourceOf(traffic, topology);
   const followed = followSent({ ...traffic, source }, topology);
   if (source === traffic.source) return followed;
-  return { ...followed, reason: `${followed.reason}; that gateway's programs connect from ${formatAddress(source)}` };
+  const who =
+    owners.length === 0 ? "that gateway's programs" : `${client} is a container of ${owners[0]}, whose programs`;
+  return { ...followed, reason: `${followed.reason}; ${who} connect from ${formatAddress(source)}` };
 }
 
 function followSent(traffic: Traffic, topology: Topology): Followed {
@@ -60,8 +69,10 @@ function followSent(traffic: Traffic, topology: Topology): Followed {
   return { is_allowed: true, ...ends, rules, services: first.services, reason };
 }
 
-/** Returns the hosts that may receive the client's packets. Programs that run on a gateway use only that gateway. */
+/** Returns the hosts that may receive the client's packets. A gateway's programs and containers use only that gateway. */
 function entriesFor({ source }: Traffic, lan: Site | undefined, topology: Topology): PeerId[] {
+  const ofContainer = gatewaysOfContainer(source, topology);
+  if (ofContainer.length > 0) return ofContainer;
   const entries = inOrderOfUse([...new Set(lan?.peer_ids ?? topology.serviceSources)], lan, topology);
   const own = entries.find((peer) => {
     const hop = topology.hopAt(peer);

@@ -48,6 +48,8 @@ export interface Hop {
 
 /** The cluster that a connection crosses. */
 export interface Topology {
+  /** The host that answers the question. */
+  readonly self: PeerId;
   readonly access: Access;
   readonly gateways: Gateways;
   /** The source peers of all services. */

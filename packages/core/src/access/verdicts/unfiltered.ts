@@ -5,6 +5,7 @@ import { connectedLans } from "../gateways.ts";
 import { ruleClosingUplink } from "../internet-ipv6.ts";
 import { atItsSite } from "../matches-at-gateway.ts";
 import type { Site } from "../sites.ts";
+import { gatewaysOfContainer } from "./containers.ts";
 import type { Asked, Followed, Outcome, Topology } from "./topology.ts";
 
 type Verdict = Pick<Followed, "is_allowed" | "is_unfiltered" | "reason">;
@@ -32,9 +33,12 @@ export function verdictOutside(
 }
 
 /** Decides for a client outside all networks, such as a guest LAN's, if a gateway is connected to that client. */
-export function verdictOfUnnamed({ traffic, to }: Asked, { access, gateways, hopAt }: Topology): Verdict | undefined {
+export function verdictOfUnnamed({ traffic, to }: Asked, topology: Topology): Verdict | undefined {
+  const { access, gateways, hopAt } = topology;
+  const [owner] = gatewaysOfContainer(traffic.source, topology);
   const isInternet = (to === undefined || to.isInternet) && isPublic(traffic.destination);
   const gateway = access.hosts.find(({ peer_id }) => {
+    if (owner !== undefined && owner !== peer_id) return false;
     const lans = connectedLans(gateways(peer_id));
     const has = (address: IpAddress) => lans.some((lan) => isInCidr(lan, address));
     const isOwnLan = to?.device === undefined && to?.as === undefined && to?.peer_ids.includes(peer_id);
