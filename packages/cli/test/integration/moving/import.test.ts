@@ -52,6 +52,7 @@ test("a refusal and a dry run change nothing", async () => {
   await office.client.deleteDevice("probe");
   expect(await imported(SERVER.replace("10.8.0.4", "10.1.0.4"))).toEqual(refusal("overlaps the network hq"));
   expect(await imported(SERVER.replace("10.8.0.4", "10.8.0.2"))).toEqual(refusal("line 18"));
+  expect(await imported(SERVER.replace("51820", "51840"))).toEqual(refusal("the port of this gateway's tunnel"));
   dataplane.deviceReport = { ...deviceReport, is_port_taken: true };
   expect(await imported(SERVER)).toEqual(refusal("UDP port 51820"));
   expect(await imported(SERVER, "--dry-run")).toEqual({
