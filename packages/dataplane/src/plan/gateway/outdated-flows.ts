@@ -1,10 +1,10 @@
 import { PROTOCOLS } from "@arctic/core/match";
-import { type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../../base/addresses/cidr.ts";
+import { formatAddress, type IpAddress, isInCidr, Prefixes, parseCidr, single } from "../../base/addresses/cidr.ts";
 import type { TrackedFlow, Tuple } from "../../base/linux/netlink/conntrack.ts";
 import { type Carried, decide, isMappedForDevice, isMasqueradedForDevices } from "../contract/decide.ts";
 import type { HostFacts } from "../contract/host-facts.ts";
 import { joinsNetworks, type Leg } from "../contract/legs.ts";
-import { DNS_PORT, RESOLVER_PORT, RESTRICTED_PORT } from "../contract/resolver.ts";
+import { DNS_PORT, RESOLVER_ADDRESS, RESOLVER_PORT, RESTRICTED_PORT } from "../contract/resolver.ts";
 import { atOtherSites, atThisSite, type RouteTable } from "../contract/route-table.ts";
 import type { HostRoute } from "../desired/host-info.ts";
 import { ENTRY_ROLE, EXIT_ROLE, LABEL, MAPPED_DEVICE_MARK, VETH_ZONE } from "../desired/mark.ts";
@@ -145,6 +145,7 @@ function outdatedOnHost(context: FlowContext): FlowTest {
     if (original.protocol === PROTOCOLS.tcp && entry.hasSeenReply) return false;
     if (original.port === DNS_PORT && (reply.sourcePort === RESOLVER_PORT || reply.sourcePort === RESTRICTED_PORT))
       return !isRedirectedAlike(entry, context.resolver);
+    if (isOlderThanRedirection(entry, context.resolver)) return true;
     if (entry.isExpected || entry.hasLabel(LABEL.ofInterface)) return false;
     if (entry.hasLabel(LABEL.device) && !table.isDevice(original.source) && !table.isDevice(reply.source)) return true;
     // A server's reply created this entry, so the client's packets are in the reply direction.
@@ -174,6 +175,21 @@ function outdatedOnHost(context: FlowContext): FlowTest {
     const answer = { ...reply, destination: original.source, port: original.sourcePort };
     return isCaptured(answer) && (isBetweenSites || !entry.hasLabel(LABEL.outside));
   };
+}
+
+/**
+ * Whether a query to one of the resolver's addresses was not redirected. A cache repeats an unanswered query from the
+ * same port, which keeps the entry alive.
+ */
+function isOlderThanRedirection({ original, reply }: TrackedFlow, resolver: ResolverAddresses | undefined): boolean {
+  const { destination, port, protocol } = original;
+  if (resolver === undefined || port !== DNS_PORT || (protocol !== PROTOCOLS.udp && protocol !== PROTOCOLS.tcp))
+    return false;
+  if (reply.sourcePort !== port || !isSame(reply.source, destination)) return false;
+  return (
+    formatAddress(destination) === RESOLVER_ADDRESS ||
+    resolver.served.some(({ address }) => isSame(address, destination))
+  );
 }
 
 /** Whether a new query would reach the same resolver as this redirected query. */

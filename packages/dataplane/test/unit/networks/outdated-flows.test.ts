@@ -69,6 +69,22 @@ test.each([
   expect(keptBy((plan) => stateOf(plan).outdatedFlows().host(flow))).toBe(expected);
 });
 
+test.each([
+  ["10.1.0.1", 53, true],
+  ["198.19.0.53", 53, true],
+  ["10.1.0.1", 61_053, false],
+  ["198.51.100.1", 53, false],
+])("a new resolver forgets a query to %s that is answered from port %i: %s", (server, sourcePort, expected) => {
+  const { original, reply, ...rest } = entry(`10.1.0.7 ${server}`);
+  const query = { ...rest, original: { ...original, port: 53 }, reply: { ...reply, sourcePort } };
+  const resolver = { domain: "arctic.internal", records: [], forwards: [] };
+  expect(
+    stateOf({ ...LAN, resolver })
+      .outdatedFlows()
+      .host(query),
+  ).toBe(expected);
+});
+
 test("a host without traffic, and so without a table, keeps only the TCP connections that Arctic never carried", () => {
   const isOutdated = stateOf({ ...LAN, services: [], access: undefined }).outdatedFlows().host;
   const labels = [[LABEL.captured], [LABEL.fromVeth], [LABEL.device], [LABEL.outside], []];
