@@ -3,7 +3,15 @@
  * may lead to a published address. Every other name must get the answer that it got before.
  */
 import type { PlanResolver } from "@arctic/dataplane";
-import { DIRECTORY, FORWARDED, isWithin, PUBLISHED_ADDRESS, type Question, type Scenario } from "./scenarios.ts";
+import {
+  DIRECTORY,
+  FORWARDED,
+  isWithin,
+  OUTSIDE_ADDRESS,
+  PUBLISHED_ADDRESS,
+  type Question,
+  type Scenario,
+} from "./scenarios.ts";
 import { type Site, UPSTREAM } from "./site.ts";
 
 interface Answer {
@@ -60,6 +68,9 @@ function problemOf({ plan, cache }: Scenario, question: Question, before: Answer
     (record) => isInternal(record.name) && (record.type === "CNAME" || PUBLISHED_ADDRESS.test(record.data)),
   );
   if (leaks) return `leads an internal name to its published address: ${textOf(after)}`;
+  const isForwarded = (other: string): boolean => plan.forwards.length > 0 && isWithin(other, FORWARDED);
+  if (after.records.some((record) => isForwarded(record.name) && OUTSIDE_ADDRESS.test(record.data)))
+    return `leads a forwarded name to its public address: ${textOf(after)}`;
   if (isInternal(name)) {
     if (type === "MX" || type === "TXT")
       return unless(dataOf({ ...before, status: "NOERROR" }, type), dataOf(after, type));
@@ -70,13 +81,25 @@ function problemOf({ plan, cache }: Scenario, question: Question, before: Answer
   }
   // A server answers ANY with whatever it has cached (RFC 8482).
   if (type === "ANY") return undefined;
-  // A cache would store the rest of the chain under the internal name, so only the chain's result can stay.
+  const isOverridden = (other: string): boolean => isInternal(other) || (isForwarded(other) && !isForwarded(name));
+  const expected = { ...before, records: before.records.map((record) => withoutHints(record, isOverridden)) };
+  if (type === "CNAME") return unless(dataOf(expected, type), dataOf(after, type));
   const passesInternal = before.records.some(
-    (record) => record.type === "CNAME" && isInternal(record.data.slice(0, -1)),
+    (record) => record.type === "CNAME" && isOverridden(record.data.slice(0, -1)),
   );
-  if (passesInternal || (type === "CNAME" && cache !== "no cache"))
-    return type === "CNAME" ? unless(before.status, after.status) : unless(dataOf(before, type), dataOf(after, type));
-  return unless(textOf(before), textOf(after));
+  if (!passesInternal) return unless(textOf(expected), textOf(after));
+  // Unbound follows a chain by itself if the target exists only inside, and for the rest of the second in which a client
+  // has asked for the CNAME. It then gets the target's internal answer.
+  if (cache === "Unbound" && after.records.some((record) => record.type === "CNAME")) return undefined;
+  // A cache would store the rest of the chain under the internal name, so only the chain's result can stay.
+  return unless(dataOf(expected, type), dataOf(after, type));
+}
+
+/** An HTTPS or SVCB record's hints are addresses of its target. */
+function withoutHints(record: Answer["records"][number], isOverridden: (name: string) => boolean): typeof record {
+  const [, target = "."] = record.data.split(" ");
+  if (!["HTTPS", "SVCB"].includes(record.type) || !isOverridden(target.slice(0, -1))) return record;
+  return { ...record, data: record.data.replaceAll(/ (mandatory|ipv[46]hint)=\S+/g, "") };
 }
 
 function addressesOf({ domain, records, aliases = [] }: PlanResolver, name: string): readonly string[] | undefined {

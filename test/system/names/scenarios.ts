@@ -11,6 +11,9 @@ export const REVERSE_ZONE = `${CAMPUS.lan.split(".").reverse().join(".")}.in-add
 /** Matches the addresses that the zones publish, which no name in Arctic has. */
 export const PUBLISHED_ADDRESS = /198\.51\.100\.|2001:db8:80:/;
 
+/** Matches the addresses that the forwarded domain has in public, which its directory does not know. */
+export const OUTSIDE_ADDRESS = /198\.51\.100\.200/;
+
 export const UPSTREAMS = ["IPv4", "IPv6", "link-local by name", "link-local by number"] as const;
 export const CACHES = ["no cache", "dnsmasq", "Unbound"] as const;
 
@@ -28,6 +31,8 @@ const NAMES = [
   `wiki.${FORWARDED}`,
   `intranet.${FORWARDED}`,
 ];
+/** A public CNAME into the forwarded domain. */
+const PORTAL = "portal.example.org";
 const ALIASES = ["example.org", "wiki.example.org", "*.apps.example.org", `wiki.${FORWARDED}`, "new.example.org"];
 const TYPES = ["A", "AAAA", "CNAME", "HTTPS", "SVCB", "MX", "TXT", "ANY"];
 
@@ -36,9 +41,11 @@ export interface Question {
   readonly type: string;
 }
 
+/** The lines of each zone's file, without its SOA and NS records. */
+export type Zones = Readonly<Record<string, readonly string[]>>;
+
 export interface Scenario {
-  /** The lines of each zone's file, without its SOA and NS records. */
-  readonly zones: Readonly<Record<string, readonly string[]>>;
+  readonly zones: Readonly<Record<"public" | "directory", Zones>>;
   readonly plan: PlanResolver;
   readonly upstream: (typeof UPSTREAMS)[number];
   readonly cache: (typeof CACHES)[number];
@@ -58,14 +65,27 @@ export function scenarioOf(seed: number): Scenario {
   const plan = planOf(random);
   const lines = NAMES.flatMap((name, at) => linesOf(name, at, random));
   const linesIn = (zone: string): string[] => lines.filter((line) => isWithin(line.split(". ")[0] ?? "", zone));
+  const isSplit = random.next() < 0.5;
   const zones = {
-    "example.org": linesIn("example.org"),
-    "provider.example": linesIn("provider.example"),
-    [FORWARDED]: linesIn(FORWARDED),
-    [REVERSE_ZONE]: [`20.${REVERSE_ZONE}. PTR files.${FORWARDED}.`],
+    public: {
+      "example.org": [...linesIn("example.org"), `${PORTAL}. CNAME intranet.${FORWARDED}.`],
+      "provider.example": linesIn("provider.example"),
+      ...(isSplit && { [FORWARDED]: [`intranet.${FORWARDED}. A 198.51.100.200`] }),
+    },
+    directory: {
+      [FORWARDED]: linesIn(FORWARDED),
+      [REVERSE_ZONE]: [`20.${REVERSE_ZONE}. PTR files.${FORWARDED}.`],
+    },
   };
   const [forward] = plan.forwards;
-  const names = [...NAMES, "new.example.org", "a.b.apps.example.org", "no.wiki.example.org", `mail.${plan.domain}`];
+  const names = [
+    ...NAMES,
+    PORTAL,
+    "new.example.org",
+    "a.b.apps.example.org",
+    "no.wiki.example.org",
+    `mail.${plan.domain}`,
+  ];
   const questions = [
     ...names.flatMap((name) => TYPES.map((type) => ({ name: name.replace("*", "a"), type }))),
     { name: "_8443._https.wiki.example.org", type: "HTTPS" },
@@ -79,6 +99,7 @@ export function scenarioOf(seed: number): Scenario {
     plan.domain,
     `aliases ${plan.aliases?.map(({ name }) => name).join(" ") || "none"}`,
     ...(forward ? [`${FORWARDED} forwarded${forward.reverse.length > 0 ? " with --reverse" : ""}`] : []),
+    ...(isSplit ? [`${FORWARDED} also public`] : []),
     `upstream ${upstream}`,
     cache,
   ].join(", ");
@@ -106,10 +127,11 @@ function linesOf(name: string, at: number, random: Random): string[] {
     .map((other) => other.replace("*", "a"));
   if (name !== "example.org" && targets.length > 0 && random.next() < 0.45)
     return [`${name}. CNAME ${random.pick(targets)}.`];
+  const target = (): string => random.pick([".", ...targets.map((other) => `${other}.`)]) ?? ".";
   const optional = [
     `${name}. AAAA ${ipv6}`,
-    `${name}. HTTPS 1 . alpn=h2 ${hints}`,
-    `${name}. SVCB 1 . ${hints}`,
+    `${name}. HTTPS 1 ${target()} alpn=h2 ${hints}`,
+    `${name}. SVCB 1 ${target()} mandatory=ipv4hint ${hints}`,
     `${name}. MX 10 ${random.pick(targets) ?? "mx.provider.example"}.`,
     `${name}. TXT "text ${at}"`,
     ...(name === "wiki.example.org" ? [`_8443._https.${name}. HTTPS 1 ${name}. ${hints}`] : []),

@@ -5,7 +5,7 @@ import { PEER_A, planOf } from "@arctic/testkit/dataplanes/plans.ts";
 import { type Child, makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 import { placesOf } from "@arctic/testkit/layouts/layouts.ts";
 import { wireSites } from "@arctic/testkit/layouts/wiring.ts";
-import { CAMPUS, DIRECTORY, FORWARDED, type Scenario } from "./scenarios.ts";
+import { CAMPUS, DIRECTORY, type Scenario, type Zones } from "./scenarios.ts";
 
 export const UPSTREAM = `${CAMPUS.lan}.1`;
 const GATEWAY = CAMPUS.gateway.address;
@@ -56,12 +56,14 @@ async function siteIn(world: World<string>): Promise<Site> {
     world,
     play: async ({ zones, plan, upstream, cache }) => {
       await Promise.all(servers.map((server) => server.end("SIGKILL")));
-      const { public: open = [], directory = [] } = Object.groupBy(Object.entries(zones), ([zone]) =>
-        zone === FORWARDED || zone.endsWith(".arpa") ? "directory" : "public",
-      );
       servers = await Promise.all([
-        startZones(world, "hq-router", ["interface: 0.0.0.0", "interface: ::", "interface-automatic: yes"], open),
-        startZones(world, "hq-pc", [`interface: ${DIRECTORY}`], directory),
+        startZones(
+          world,
+          "hq-router",
+          ["interface: 0.0.0.0", "interface: ::", "interface-automatic: yes"],
+          zones.public,
+        ),
+        startZones(world, "hq-pc", [`interface: ${DIRECTORY}`], zones.directory),
       ]);
       await writeFile(resolvConf, `nameserver ${upstreams[upstream]}\n`);
       const access = {
@@ -89,9 +91,9 @@ async function startZones(
   world: World<string>,
   place: string,
   interfaces: readonly string[],
-  zones: readonly (readonly [string, readonly string[]])[],
+  zones: Zones,
 ): Promise<Child> {
-  const sections = [["", []] as const, ...zones].map(async ([zone, lines]) => {
+  const sections = [["", []] as const, ...Object.entries(zones)].map(async ([zone, lines]) => {
     const head = ["$TTL 300", `${zone}. SOA ns.invalid. admin.invalid. 1 300 300 300 300`, `${zone}. NS ns.invalid.`];
     const file = await world.file(`${place}-${zone}.zone`, `${[...head, ...lines].join("\n")}\n`);
     return `auth-zone:\nname: "${zone}."\nzonefile: "${file}"\nfor-downstream: no`;

@@ -16,6 +16,7 @@ import {
   readName,
   TYPE,
 } from "./message.ts";
+import { HINT_KEYS, readBinding, withoutParams, writeBinding } from "./service-binding.ts";
 
 /** What a group of clients resolves. Each key is a name, `*.NAME` for the names below it, or `*`. The nearest key wins. */
 export interface View {
@@ -88,7 +89,7 @@ export function filterReply(view: View, { servers, mappings }: Forward, reply: M
   const filter = (records: readonly ResourceRecord[]): readonly ResourceRecord[] => {
     const kept = records
       .filter((record) => !ADDRESS_TYPES.includes(record.type) || !isOverridden(hostOf(record)))
-      .map((record) => translate(record, mappings));
+      .map((record) => withoutHints(translate(record, mappings), isOverridden));
     return records.every((record, at) => record === kept[at]) ? records : kept;
   };
   const answers = filter(flat.answers);
@@ -112,9 +113,11 @@ function flatten(reply: Message, isOverridden: (name: string) => boolean): Messa
     authorities: [],
     additionals: reply.additionals.filter(({ type }) => type === TYPE.OPT),
   };
-  // The chain's target exists only inside, and a cache may follow the chain. Without an SOA, dnsmasq denies the target
-  // for the chain's TTL.
-  if (isMissing && !isAsked) return { ...bare, answers: answers.map((record) => ({ ...record, ttl: 0 })) };
+  // The chain stays if the client asks for it, or if its target exists only inside. A cache must not keep the chain: it
+  // would follow the chain for other types, and without an SOA, dnsmasq denies the target for the chain's TTL.
+  const isChainAsked = question.type === TYPE.CNAME || question.type === TYPE.ANY;
+  if ((isMissing || isChainAsked) && !isAsked)
+    return { ...bare, answers: answers.map((record) => ({ ...record, ttl: 0 })) };
   const ttl = Math.min(...answers.map((record) => record.ttl));
   const results = answers.filter(({ type }) => type === question.type && type !== TYPE.CNAME);
   return {
@@ -122,6 +125,14 @@ function flatten(reply: Message, isOverridden: (name: string) => boolean): Messa
     flags: bare.flags & ~(isMissing ? RCODE.NXDOMAIN : 0),
     answers: results.map((record) => ({ ...record, name: question.name, ttl })),
   };
+}
+
+/** Removes the address hints of an HTTPS or SVCB record whose target is overridden (RFC 9460 section 7.3). */
+function withoutHints(record: ResourceRecord, isOverridden: (name: string) => boolean): ResourceRecord {
+  const binding = record.type === TYPE.HTTPS || record.type === TYPE.SVCB ? readBinding(record.data) : undefined;
+  if (binding === undefined || binding.target.text === "" || !isOverridden(binding.target.text)) return record;
+  const data = writeBinding(withoutParams(binding, HINT_KEYS));
+  return data.equals(record.data) ? record : { ...record, data };
 }
 
 function translate(record: ResourceRecord, mappings: Forward["mappings"]): ResourceRecord {

@@ -167,6 +167,7 @@ function readData(packet: Buffer, type: number, start: number, end: number): Buf
   return Buffer.concat([...parts, packet.subarray(at, end)]);
 }
 
-function words(...values: number[]): Buffer {
+/** Writes 16-bit numbers. */
+export function words(...values: number[]): Buffer {
   return Buffer.from(values.flatMap((value) => [value >> 8, value & 0xff]));
 }

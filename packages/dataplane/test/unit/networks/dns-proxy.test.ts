@@ -76,6 +76,30 @@ test.each([
   expect(filterReply(VIEW, UPSTREAM, reply)).toMatchObject({ flags: rcode, answers: [{ ...reply.answers[0], ttl }] });
 });
 
+test("a query for the CNAME that leads to an alias gets that record, which no cache may keep", () => {
+  const chain = messageOf("www.example.org", 0, cname("www.example.org", "wiki.example.org"));
+  const reply = { ...chain, question: { ...chain.question, type: TYPE.CNAME } };
+  expect(filterReply(VIEW, UPSTREAM, reply).answers).toEqual([{ ...chain.answers[0], ttl: 0 }]);
+});
+
+const ALPN = "00010003026832";
+const IPV4_HINT = "00040004c0000250";
+
+test.each([
+  ["wiki.example.org", ALPN + IPV4_HINT, ALPN],
+  ["wiki.example.org", `0000000400010004${ALPN}${IPV4_HINT}`, `000000020001${ALPN}`],
+  ["wiki.example.org", `000000020004${IPV4_HINT}`, ""],
+  ["wiki.example.org", "00040009c0", "00040009c0"],
+  ["shop.example.org", ALPN + IPV4_HINT, ALPN + IPV4_HINT],
+  [".", ALPN + IPV4_HINT, ALPN + IPV4_HINT],
+])("an HTTPS record with the target %s and the parameters %s keeps %s", (target, params, kept) => {
+  const replyWith = (hex: string): Message => {
+    const data = Buffer.concat([Buffer.of(0, 1), nameOf(target).wire, Buffer.from(hex, "hex")]);
+    return messageOf("www.example.org", 0, recordOf("www.example.org", TYPE.HTTPS, data));
+  };
+  expect(filterReply(VIEW, UPSTREAM, replyWith(params))).toEqual(replyWith(kept));
+});
+
 test("the cache keeps a positive reply with its flag AD until its TTL ends, and keeps no denial", () => {
   const cache = new ReplyCache();
   const query = messageOf("www.example.org");
