@@ -9,15 +9,15 @@ import { keepFirstPackets, type Opening, openingOf } from "./syn-packet.ts";
 /** The listeners to which the kernel delivers captured connections. */
 
 /** Takes over the descriptor of an accepted connection. */
-type Take = (fd: number, opening: Opening, port: number) => void;
+export type Take = (fd: number, opening: Opening, port: number) => void;
 
 /** Receives a new listener. Returns a function to call with the client of each connection that the listener accepts. */
 type WatchListener = (fd: number) => (client: IpAddress) => void;
 
 const BACKLOG = 4096;
-const LOOPBACK = ["127.0.0.1", "::1"] as const;
 
 export class CaptureServers {
+  readonly #addresses: readonly string[];
   readonly #take: Take;
   readonly #onFault: (reason: string) => void;
   readonly #watchListener: WatchListener;
@@ -25,18 +25,23 @@ export class CaptureServers {
   #isStopped = false;
 
   /** @param onFault called with the reason if accepting fails. */
-  constructor(take: Take, onFault: (reason: string) => void, watchListener: WatchListener) {
+  constructor(
+    addresses: readonly string[],
+    take: Take,
+    onFault: (reason: string) => void,
+    watchListener: WatchListener,
+  ) {
+    this.#addresses = addresses;
     this.#take = take;
     this.#watchListener = watchListener;
     this.#onFault = onFault;
   }
 
-  /** Listens on these loopback ports, and closes the listeners on all other ports. */
+  /** Listens on these ports, and closes the listeners on all other ports. */
   async listenOn(ports: ReadonlySet<number>): Promise<void> {
     if (this.#isStopped) return;
     this.#closeAllBut(ports);
-    for (const port of ports)
-      if (!this.#serversByPort.has(port)) this.#serversByPort.set(port, await this.open(port, LOOPBACK, this.#take));
+    for (const port of ports) if (!this.#serversByPort.has(port)) this.#serversByPort.set(port, await this.#open(port));
   }
 
   /** Accepts the connections that wait at the ports of {@link listenOn}. */
@@ -56,9 +61,9 @@ export class CaptureServers {
   }
 
   /** Listens on the port of each address whose family the host has. */
-  async open(port: number, addresses: readonly string[], take: Take): Promise<Listener[]> {
+  async #open(port: number): Promise<Listener[]> {
     const servers: Listener[] = [];
-    for (const text of addresses) {
+    for (const text of this.#addresses) {
       const address = parseSocketAddress(text);
       const fd = address === undefined ? undefined : await listenUnlessMissing({ address, port });
       if (fd === undefined) continue;
@@ -70,7 +75,7 @@ export class CaptureServers {
           return;
         }
         countAccepted(opening.source.address);
-        take(connection, opening, port);
+        this.#take(connection, opening, port);
       };
       servers.push(new Listener(fd, accepted, this.#onFault));
     }

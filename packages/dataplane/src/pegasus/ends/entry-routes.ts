@@ -63,6 +63,17 @@ export class EntryRoutes {
     return [...services.filter(isLinked), ...services.filter((service) => !isLinked(service))];
   }
 
+  /**
+   * Returns the port that has captured a reinjected SYN. The kernel delivers that SYN to its service's port, even if it
+   * matched one of the service's routes and never crossed the service's interface.
+   */
+  portOfReinjected(opening: Opening, port: number): number {
+    const service = this.#servicesByPort.get(port);
+    const verdict = this.#decide(opening, opening.source.address);
+    const isRouted = service !== undefined && verdict.type === "carried" && verdict.legs.includes(service);
+    return isRouted ? this.#options.capturePort : port;
+  }
+
   requestFor(service: PegasusService, { source: client, destination, header }: Opening, port: number): OpenRequest {
     const { serviceId, fullyTransparent: transparent } = service;
     const isMapping = this.#table.mappingLegs.has(service);

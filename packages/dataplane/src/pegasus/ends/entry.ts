@@ -18,10 +18,9 @@ import { watchAcceptQueue } from "../shares/accept-queue.ts";
 import type { FairShares, RoomAtPeer } from "../shares/fair-shares.ts";
 import { resetSocket } from "../splice/lan-socket.ts";
 import type { Limiter } from "../splice/limiter.ts";
-import type { Listener } from "../splice/listener.ts";
 import { reportEnds } from "../splice/poller.ts";
 import { Splice } from "../splice/splice.ts";
-import { CaptureServers } from "./capture-server.ts";
+import { CaptureServers, type Take } from "./capture-server.ts";
 import { ConnectFirst, type NoLink } from "./connect-first.ts";
 import { EntryRoutes, type EntryRoutesOptions } from "./entry-routes.ts";
 import { Failover } from "./failover.ts";
@@ -62,11 +61,13 @@ interface EntryFlow {
   reset(code: ResetCode): void;
 }
 
+const LOOPBACK = ["127.0.0.1", "::1"];
+
 export class Entry {
   readonly #options: EntryOptions;
   readonly #servers: CaptureServers;
   /** The listeners for the connections whose exit has connected first. */
-  #connectedListeners: readonly Listener[] = [];
+  readonly #connectedServers: CaptureServers;
   readonly #flows = new Set<EntryFlow>();
   #routes: EntryRoutes;
   readonly #failover: Failover;
@@ -76,12 +77,23 @@ export class Entry {
 
   constructor(options: EntryOptions) {
     this.#options = options;
-    const { metrics, shares } = options;
+    const { metrics, shares, packetLog } = options;
     this.#routes = new EntryRoutes(NO_PLAN, options);
-    this.#servers = new CaptureServers(
-      (fd, opening, port) => this.#take(fd, opening, port),
-      (reason) => metrics.refuseUnmatched(reason),
-      (fd) => watchAcceptQueue(fd, shares),
+    const serversAt = (addresses: readonly string[], take: Take): CaptureServers =>
+      new CaptureServers(
+        addresses,
+        take,
+        (reason) => metrics.refuseUnmatched(reason),
+        (fd) => watchAcceptQueue(fd, shares),
+      );
+    this.#servers = serversAt(LOOPBACK, (fd, opening, port) => this.#take(fd, opening, port));
+    this.#connectedServers = serversAt(
+      packetLog === undefined ? [] : Object.values(connectedListener(packetLog.group)),
+      (fd, opening, port) => {
+        // A retired worker may have made the attempt, and reinjected its SYN after the kernel's rules had changed.
+        if (!this.#connectFirst.take(fd, opening))
+          this.#takeUnannounced(fd, opening, this.#routes.portOfReinjected(opening, port));
+      },
     );
     this.#failover = new Failover({
       linksOf: (peerId) => options.linksOf(peerId),
@@ -119,18 +131,10 @@ export class Entry {
     });
   }
 
-  /** Starts handling the connections whose exit connects first. */
-  async start(): Promise<void> {
-    const { packetLog: log, capturePort } = this.#options;
+  /** Starts handling the connections whose exit connects first. Call it after the first `apply`. */
+  start(): void {
+    const { packetLog: log } = this.#options;
     if (log === undefined) return;
-    this.#connectedListeners = await this.#servers.open(
-      capturePort,
-      Object.values(connectedListener(log.group)),
-      (fd, opening, port) => {
-        // A retired worker may have made the attempt, and reinjected its SYN after the kernel's rules had changed.
-        if (!this.#connectFirst.take(fd, opening)) this.#takeUnannounced(fd, opening, port);
-      },
-    );
     receivePackets(log.fd, (packet) => {
       if (packet.prefix === EXCESS_LOG_PREFIX) this.#takeExcessSample(packet);
       else if (packet.prefix === ABANDONED_LOG_PREFIX) this.#connectFirst.receiveReset(packet);
@@ -167,6 +171,7 @@ export class Entry {
     for (const flow of [...this.#flows])
       if (!this.#routes.stillCarries(flow.service, flow.request, before)) flow.reset("cancelled");
     this.#failover.apply(this.#routes.services);
+    await this.#connectedServers.listenOn(new Set([this.#options.capturePort, ...this.#routes.ports]));
     await this.#servers.listenOn(this.#routes.ports);
   }
 
@@ -205,7 +210,7 @@ export class Entry {
   }
 
   #acceptConnected(): void {
-    if (this.#connectFirst.hasPending) for (const listener of this.#connectedListeners) listener.acceptNow();
+    if (this.#connectFirst.hasPending) this.#connectedServers.acceptNow();
   }
 
   #take(fd: number, opening: Opening, port: number): void {

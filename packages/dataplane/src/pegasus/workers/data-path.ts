@@ -122,7 +122,7 @@ export class DataPath {
       onRefused: (reason) => path.#metrics.refuseUnmatched(reason),
     });
     await path.apply(plan);
-    await path.#entry.start();
+    path.#entry.start();
     setInterval(() => path.#reviewShares(), TIMERS.reviewSharesEveryMs).unref();
     return path;
   }

@@ -82,7 +82,7 @@ export const serviceLinkName = (serviceId: string): string => SERVICE_LINK_PREFI
 
 /**
  * The addresses at which Pegasus accepts a connection whose exit has already connected. They belong to no interface,
- * and use the same port as all captured connections. While a data plane is being replaced, the old and the new data
+ * and use the same ports as all captured connections. While a data plane is being replaced, the old and the new data
  * plane have different groups.
  */
 export function connectedListener(packetLogGroup: number): Readonly<Record<4 | 6, string>> {

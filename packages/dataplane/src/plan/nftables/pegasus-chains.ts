@@ -74,16 +74,25 @@ export function tproxyRules(port: number, { packetLogGroup: group }: Capture): s
   ];
 }
 
-/** Accepts the SYNs that Pegasus reinjects. They are untracked, so that other programs' NAT does not change them. */
-export function connectedChain({ capturePort, packetLogGroup }: Capture): Chain[] {
+/**
+ * Accepts the SYNs that Pegasus reinjects. They are untracked, so that other programs' NAT does not change them. A service
+ * with an interface has its own port, because a worker cannot find that service by a retired worker's SYN alone.
+ */
+export function connectedChain({ capturePort, packetLogGroup, serviceLinks }: Ruleset): Chain[] {
   if (packetLogGroup === undefined) return [];
   const listener = connectedListener(packetLogGroup);
-  const rules = FAMILIES.map((family) => {
-    const { nf, ip } = FAMILY[family];
-    const address = family === 4 ? listener[4] : `[${listener[6]}]`;
-    return `meta nfproto ${nf} meta l4proto tcp tproxy ${ip} to ${address}:${capturePort} accept`;
-  });
-  return [{ name: "connected", rules: [...rules, "drop"] }];
+  const rulesFor = (port: number): string[] =>
+    FAMILIES.map((family) => {
+      const { nf, ip } = FAMILY[family];
+      const address = family === 4 ? listener[4] : `[${listener[6]}]`;
+      return `meta nfproto ${nf} meta l4proto tcp tproxy ${ip} to ${address}:${port} accept`;
+    });
+  const ofInterfaces = serviceLinks.flatMap((link) =>
+    rulesFor(link.capturePort).map(
+      (rule) => `meta mark & 0xfffffff0 == ${markText(link.mark - (link.mark % 0x10))} ${rule}`,
+    ),
+  );
+  return [{ name: "connected", rules: [...ofInterfaces, ...rulesFor(capturePort), "drop"] }];
 }
 
 export const toConnected = ({ packetLogGroup }: Capture): string[] =>
