@@ -3,9 +3,10 @@
  * connection may fail. Routers have no restart to compare with.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { arcticGateways } from "@arctic/testkit/sites/gateways.ts";
+import { poll } from "@arctic/testkit/base/poll.ts";
+import { arcticGateways, type Cluster } from "@arctic/testkit/sites/gateways.ts";
 import { allOrThrow, inParallel } from "@arctic/testkit/sites/jobs.ts";
-import { emulateUplink, GATEWAYS, type Gateway, type Sites, shell, wireUp } from "@arctic/testkit/sites/sites.ts";
+import { emulateUplink, GATEWAYS, type Gateway, LANS, type Sites, shell, wireUp } from "@arctic/testkit/sites/sites.ts";
 import { Pair } from "./pair.ts";
 import type { Options } from "./run.ts";
 
@@ -18,10 +19,17 @@ import type { Options } from "./run.ts";
  */
 const PATHS = ["direct", "long", "drops", "rejects", "slow"] as const;
 
+/**
+ * Only the clients' gateway is replaced in these cases.
+ * - `own-address`: like `long`, and the client's router is a service's own address. No route matches its connections.
+ * - `silent-server`: the server answers no SYN for a while, and the restart begins halfway through that time.
+ */
+const AT_ENTRY = ["own-address", "silent-server"] as const;
+
 export interface Upgrade {
   readonly name: string;
   readonly hub: Gateway;
-  readonly path: (typeof PATHS)[number];
+  readonly path: (typeof PATHS | typeof AT_ENTRY)[number];
 }
 
 export interface UpgradeResult {
@@ -32,15 +40,23 @@ export interface UpgradeResult {
 }
 
 export const UPGRADES: readonly Upgrade[] = GATEWAYS.flatMap((hub) =>
-  PATHS.map((path) => ({ name: `upgrades/${hub}/${path}`, hub, path })),
+  [...PATHS, ...(hub === "entry" ? AT_ENTRY : [])].map((path) => ({ name: `upgrades/${hub}/${path}`, hub, path })),
 );
 
 /** Longer than a client waits for a link before its entry may refuse it. */
 const SLOW_S = 7;
 /** Longer than an idle retired worker lives. */
 const SETTLE_S = 7;
+/** Long enough that a waiting client's SYNs are several seconds apart. */
+const SILENT_S = 14;
+/** Longer than an entry accepts clients at once because their server has just answered. */
+const EVIDENCE_S = 2;
+/** With more connections, the repeated SYNs would exceed the client's share, and take the tunnel instead of Pegasus. */
+const SILENT_CHURN_EVERY_S = 0.1;
+const SERVICE_ADDRESS = `${LANS.entry}.200`;
 const LONG_LINE = { roundTripMs: 200, lossPercent: 0, downMbit: 100, upMbit: 100, queueMs: 50 };
 const SYN = "tcp flags syn / syn,ack";
+const SILENCE = `table ip silence { chain input { type filter hook input priority 0; ${SYN} drop; }; }`;
 
 export async function playUpgrades(
   upgrades: readonly Upgrade[],
@@ -60,19 +76,29 @@ async function play({ name, hub, path }: Upgrade, sites: Sites, checkout: string
     nft(`add chain ip isp ${chain} { type filter hook forward priority 0; }; add rule ip isp ${chain} ${rule}`);
   try {
     await wireUp(sites, 1);
-    if (path === "long") await emulateUplink(sites, LONG_LINE);
+    if (path === "long" || path === "own-address") await emulateUplink(sites, LONG_LINE);
     await allOrThrow([pair.startEndpoint(pair.client), pair.startEndpoint(pair.server), cluster.form()]);
     await nft("add table ip isp; add counter ip isp futile");
     const verdict = path === "drops" ? "drop" : "reject with tcp reset";
-    if (path !== "direct" && path !== "long")
+    if (path === "drops" || path === "rejects" || path === "slow")
       await addChain("branch", `iifname wan-${hub} ${SYN} counter name futile ${verdict}`);
-    await cluster.allowAll();
+    await (path === "own-address" ? routeThroughService(cluster, pair) : cluster.allowAll());
     await pair.command("open");
 
-    pair.send("churn");
+    if (path === "silent-server") {
+      await shell(sites, pair.server, `nft '${SILENCE}'`);
+      await sleep(EVIDENCE_S * 1000);
+    }
+    pair.send(path === "silent-server" ? `churn ${SILENT_CHURN_EVERY_S}` : "churn");
     await nft("reset counter ip isp futile");
     if (path === "slow") await addChain("slow", `oifname wan-${hub} ${SYN} drop`);
-    await cluster.restartDataplane(hub);
+    // The server returns on time even if the restart is slow, because the clients do not wait for ever.
+    if (path === "silent-server")
+      await allOrThrow([
+        sleep((SILENT_S / 2) * 1000).then(() => cluster.restartDataplane(hub)),
+        sleep(SILENT_S * 1000).then(() => shell(sites, pair.server, "nft delete table ip silence")),
+      ]);
+    else await cluster.restartDataplane(hub);
     if (path === "slow") await sleep(SLOW_S * 1000).then(() => nft("flush chain ip isp slow"));
     await sleep(SETTLE_S * 1000);
     const observedBeforeFinish = pair.observations().filter(({ state }) => state !== "churning");
@@ -91,4 +117,14 @@ async function play({ name, hub, path }: Upgrade, sites: Sites, checkout: string
   } catch (error) {
     return { name, faults: [`could not be played: ${(error as Error).message}`], notes: [], logs: cluster.logs() };
   }
+}
+
+async function routeThroughService(cluster: Cluster, { sites, client }: Pair): Promise<void> {
+  // On a long path, the entry's name reaches the exit after `join` has returned.
+  await poll(30_000, async () =>
+    (await cluster.arctic("exit", "peers list")).includes("entry") ? undefined : "no entry",
+  );
+  const own = `--requires-interface --desired-ipv4 ${SERVICE_ADDRESS}/24`;
+  await cluster.arctic("exit", `services create --name own --source-peer entry --target-peer exit ${own}`);
+  await shell(sites, client, `ip route replace default via ${SERVICE_ADDRESS}`);
 }
