@@ -195,6 +195,7 @@ export function newFlows(setup: Setup, state: State): Probe[] {
       ]),
       ...working.flatMap((gateway) => probesOf({ place: gateway }, machineIn(device), BASIC)),
       ...publicProbes(client, device),
+      ...(device.site === "b" ? [] : probesOf(client, served(setup), BASIC)),
     ];
   });
   const comparable = ofDevices.filter((probe) => isComparable(setup, state, probe));
