@@ -59,6 +59,10 @@ export function isTorsionFree(publicKey: Uint8Array): boolean {
 /** p = 2^255 − 19, and L, the order of the base point (RFC 8032 section 5.1). */
 export const { p: FIELD, n: GROUP_ORDER } = Point.CURVE();
 
+/** Reads an unsigned number. The length must be a multiple of eight bytes. */
 export function littleEndian(bytes: Uint8Array): bigint {
-  return bytes.reduceRight((value, byte) => (value << 8n) | BigInt(byte), 0n);
+  const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  let value = 0n;
+  for (let at = bytes.length - 8; at >= 0; at -= 8) value = (value << 64n) | words.getBigUint64(at, true);
+  return value;
 }

@@ -9,7 +9,7 @@ export function canonicalJson(value: unknown): string {
   return write(value, []);
 }
 
-/** `path` leads to the value, for error messages. */
+/** `path` leads to the value, for error messages. It is a stack that all levels share. */
 function write(value: unknown, path: (string | number)[]): string {
   switch (typeof value) {
     case "string":
@@ -40,7 +40,13 @@ function writeString(value: string, path: (string | number)[]): string {
 }
 
 function writeArray(values: readonly unknown[], path: (string | number)[]): string {
-  return `[${Array.from(values, (value, index) => write(value, [...path, index])).join()}]`;
+  let text = "";
+  for (let index = 0; index < values.length; index += 1) {
+    path.push(index);
+    text += `${index === 0 ? "" : ","}${write(values[index], path)}`;
+    path.pop();
+  }
+  return `[${text}]`;
 }
 
 function writeObject(value: object, path: (string | number)[]): string {
@@ -48,15 +54,15 @@ function writeObject(value: object, path: (string | number)[]): string {
   if (prototype !== Object.prototype && prototype !== null) throw complaint(path, "is not a plain object");
   if (Object.getOwnPropertySymbols(value).length > 0) throw complaint(path, "has a symbol key");
   const members = value as Record<string, unknown>;
+  let text = "";
   // Default sort compares UTF-16 code units, the order of RFC 8785 section 3.2.3.
-  const texts = Object.keys(value)
-    .sort()
-    .map((key) => {
-      if (key === "__proto__") throw complaint(path, "has a __proto__ key");
-      const inner = [...path, key];
-      return `${writeString(key, inner)}:${write(members[key], inner)}`;
-    });
-  return `{${texts.join()}}`;
+  for (const key of Object.keys(value).sort()) {
+    if (key === "__proto__") throw complaint(path, "has a __proto__ key");
+    path.push(key);
+    text += `${text === "" ? "" : ","}${writeString(key, path)}:${write(members[key], path)}`;
+    path.pop();
+  }
+  return `{${text}}`;
 }
 
 function complaint(path: readonly (string | number)[], text: string): TypeError {
