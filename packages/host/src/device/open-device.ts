@@ -1,6 +1,6 @@
 /** Opens a store, and founds, joins or resumes its cluster. */
 
-import type { Crypto, Millis } from "@arctic/core";
+import { type Crypto, type Millis, operatorKeyFrom } from "@arctic/core";
 import { SignatureChecks } from "@arctic/core/host";
 import { clock } from "../base/clock.ts";
 import { HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
@@ -223,8 +223,9 @@ class Opening<Listen> {
     // Writes normally wait, because a restored store may lack some of the device's own records. A new device has no
     // such records, and other tabs leave this check to the leader.
     const writesAtOnce = rules.writesAtOnce === true || isNew || this.#tabs?.isLeader === false;
+    const { member } = profile;
     const device = new Device({
-      crypto: this.#crypto,
+      crypto: this.#platform.cryptoFor?.(operatorKeyFrom(this.#crypto, member.secret, member)) ?? this.#crypto,
       checks: this.#checks,
       store: this.#store,
       tabs: this.#tabs,

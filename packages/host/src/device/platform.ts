@@ -1,4 +1,4 @@
-import type { Crypto } from "@arctic/core";
+import type { Crypto, OperatorKey } from "@arctic/core";
 import type { Backend } from "../store/backend.ts";
 import type { Tabs } from "../tabs/tabs.ts";
 import type { Acceptor, Listener, Pipe } from "../transport/pipe.ts";
@@ -7,6 +7,8 @@ import type { SeedAnswer } from "../transport/question.ts";
 /** The functions that differ between runtimes. */
 export interface Platform<Listen = never> {
   readonly crypto: Crypto;
+  /** Returns `crypto` with a cheaper check of this key's signatures. Absent if the runtime has none. */
+  cryptoFor?(own: OperatorKey): Crypto;
   /** Opens the named store, a file or a database, for exclusive use. */
   openBackend(name: string): Promise<Backend>;
   /** Opens the named store for shared use with the browser's other tabs. */

@@ -1,6 +1,6 @@
 /** The cryptography of Node, Bun and Deno. */
 import * as nodeCrypto from "node:crypto";
-import { type Crypto, cryptoFromNode } from "@arctic/core";
+import { type Crypto, cryptoFromNode, type OperatorKey } from "@arctic/core";
 
 /** The DER headers of raw X25519 keys (RFC 8410). */
 const PKCS8 = Buffer.from("302e020100300506032b656e04220420", "hex");
@@ -17,6 +17,25 @@ const native = cryptoFromNode(nodeCrypto as never);
 let pool = new Uint8Array();
 
 export const serverCrypto: Crypto = { ...native, x25519, randomBytes, ...(hasCipher && { aead }) };
+
+/**
+ * Returns a provider that checks this key's signatures by signing again: Ed25519 is deterministic (RFC 8032 section 5.1.6), and
+ * signing is cheaper than verifying. All nodes with one secret sign their shared values with one key.
+ *
+ * The provider accepts the same signatures as `serverCrypto`. It still verifies a signature that differs from its own, because
+ * another holder of the key may have chosen another nonce.
+ */
+export function serverCryptoFor(own: OperatorKey): Crypto {
+  return {
+    ...serverCrypto,
+    verify(publicKey, message, signature) {
+      const isOwnKey = Buffer.compare(publicKey, own.publicKey) === 0;
+      // The sender chooses the message, so the time of the comparison must not reveal the valid signature.
+      if (isOwnKey && nodeCrypto.timingSafeEqual(native.sign(own.secretKey, message), signature)) return true;
+      return native.verify(publicKey, message, signature);
+    },
+  };
+}
 
 function aead(key: Uint8Array): ReturnType<NonNullable<Crypto["aead"]>> {
   const options = { authTagLength: TAG_BYTES };
