@@ -313,6 +313,7 @@ export class Device {
     store.writesOnlyRecords = !isLeader;
     this.transport.setOnline(this.#isOnline);
     if (this.#isOnline && (!wasOnline || tabs === undefined)) this.engine.tryFeed({ type: "sync" });
+    if (this.#isOnline && !wasOnline) this.engine.reconnect();
   }
 
   #connect(connection: Connection | string): void {

@@ -69,6 +69,8 @@ export class Engine {
   #driver: Driver;
   /** The addresses that the application has given, and at which no member has answered yet. */
   readonly #addressesToTry = new Set<string>();
+  /** The members whose links were still closing when the device went online again. */
+  #closingPeers = new Set<PeerId>();
   #isMergingSaved = false;
   #isClosed = false;
   /** Until then, the connected members may lack the latest removal or write. Monotonic. */
@@ -109,6 +111,8 @@ export class Engine {
         )
           this.#spreadsUntil = clock.elapsedMs() + SPREADS_WITHIN_MS;
         onNotice(notice);
+        if (notice.type === "peer_unlinked" && this.#closingPeers.delete(notice.peer))
+          this.tryFeed({ type: "path_works", peer: notice.peer });
       },
       createNode: (stored, startedAt) =>
         (rules.createNode ?? createRecordsNode)({
@@ -208,6 +212,16 @@ export class Engine {
   dial(address: string): void {
     this.feed({ type: "join", address });
     this.#addressesToTry.add(address);
+  }
+
+  /**
+   * Dials the missing members at once, after the device was offline. Core would back off, because it counts a short link as a
+   * failed dial even if the application has closed the link.
+   */
+  reconnect(): void {
+    const members = this.node.peers.list().filter(({ standing }) => standing === "member");
+    this.#closingPeers = new Set(members.flatMap(({ peerId, link }) => (link === undefined ? [] : peerId)));
+    for (const { peerId } of members) this.tryFeed({ type: "path_works", peer: peerId });
   }
 
   /** Merges records that another tab has saved. That tab has checked their signatures. */

@@ -162,3 +162,22 @@ describe("the kinds of a node", () => {
     );
   });
 });
+
+describe("a node that goes offline again and again", () => {
+  it.each([
+    ["have closed", (node: TestNode) => expect.poll(() => aliveAt(node)).toHaveLength(1)],
+    ["are still closing", () => undefined],
+  ])("reconnects each time, if its links %s", async (_, whileOffline) => {
+    const a = await openForTest({ listen: LOOPBACK });
+    const b = await openForTest({ invite: a.invite() });
+    // A backoff that doubled after each short link would outlast `synced` in the sixth round.
+    for (let port = 0; port < 8; port += 1) {
+      b.setOnline(false);
+      await whileOffline(b);
+      b.setOnline(true);
+      await a.services.put("web", { ...web, port });
+      expect(await b.synced()).toBe(true);
+      expect(b.services.get("web", a.id)?.port).toBe(port);
+    }
+  });
+});
