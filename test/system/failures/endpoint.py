@@ -250,10 +250,10 @@ class Client:
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
             observe("requesting", "client", ask(connection, "order requesting"))
 
-    def churn(self, every_s=CHURN_EVERY_S):
+    def churn(self):
         visits = []
         ports = itertools.cycle(port for rare in RARE_PORTS for port in (PORT, rare))
-        while not is_finishing.wait(float(every_s)):
+        while not is_finishing.wait(CHURN_EVERY_S):
             visits.append(spawn(self.visit, next(ports)))
         for visit in visits:
             visit.join()

@@ -253,11 +253,12 @@ function gatewayChains(setup: Setup, state: State, host: Host): string[] {
   return [
     chain("to_service", "filter hook forward priority -20", [
       ...['iifname "arx-0"', 'oifname != "arx-0"', "ct direction reply"].map(accept),
-      ...limits.flatMap(({ allowed, governed }) => [
+      ...limits.flatMap(({ allowed, governed, refusesUnnamed }) => [
         ...allowed.flatMap(({ from, ports }) =>
           portMatches(ports, 4).map((match) => `ip saddr ${cidrAt(site, from)} ${served4} ${match} accept`),
         ),
         ...governed.map((lan) => `ip saddr ${realCidrOf(lan)} ${served4} drop`),
+        ...(refusesUnnamed ? [`${served4} drop`] : []),
       ]),
     ]),
     chain("to_networks", "", incoming.flatMap((one) => (one.to === "internet" ? [] : arriving(one))).map(accept)),

@@ -30,9 +30,11 @@ import {
   INTERNET,
   isResolved,
   type Network,
+  namedLansAt,
   networkNamed,
   permissionsOf,
   type Rule,
+  SERVICES,
   type State,
   sideOf,
   visiblePrefix,
@@ -99,9 +101,17 @@ export function historyOf(seed: number): History {
     const addsException = change === changeRule && extra.chance(0.7);
     const step = addsException ? changeException(extra, drawnStep.state, setup) : drawnStep;
     const next = { ...step.state, rules: step.state.rules.filter((rule) => isResolved(step.state, rule)) };
+    if (opensService(state, next)) continue;
     if (step.event !== undefined || !isDeepStrictEqual(next, state)) steps.push({ ...step, state: next });
   }
   return { seed, setup, steps };
+}
+
+/** Arctic refuses to delete the last network at one end of a service that follows the rules. */
+function opensService(before: State, after: State): boolean {
+  const hasEnds = (state: State, entry: string) => networkNamed(state, "b") && namedLansAt(state, entry).length > 0;
+  const entries = before.servicesFollowRules ? before.services.map((name) => SERVICES[name].entry) : [];
+  return entries.some((entry) => hasEnds(before, entry) && !hasEnds(after, entry));
 }
 
 export function setupText({ hosts, hasSameAddresses, isLossy, deviceGateways }: Setup): string {

@@ -223,19 +223,34 @@ export function hasAddress({ network: { real }, isPart, own, block = [8, 8] }: S
   return address.startsWith(real) && (!isPart || (number >= block[0] && number < block[0] + block[1]));
 }
 
-/** The clients for which a service needs a rule, and the permissions that let them through. */
-export function limitsOfService(state: State, name: ServiceName): { governed: Network[]; allowed: Permission[] } {
+/** The IPv4 LANs that a gateway's site has as networks. */
+export const namedLansAt = (state: State, site: string): Network[] =>
+  state.networks.filter((one) => one.site === site && familyOf(one.real) === 4);
+
+interface ServiceLimits {
+  /** The clients for which the service needs a rule. */
+  readonly governed: readonly Network[];
+  /** Whether clients outside all networks are refused. They are if a leg begins at a site with a named LAN. */
+  readonly refusesUnnamed: boolean;
+  readonly allowed: readonly Permission[];
+}
+
+/** The limits of a service, and of the service into which a hub passes its traffic. */
+export function limitsOfService(state: State, name: ServiceName): ServiceLimits {
   const { entry, exit } = SERVICES[name];
   const lan = networkNamed(state, "b");
+  const legs = state.services.map((one) => SERVICES[one]).filter((leg) => leg.entry === entry || leg.entry === exit);
   // The services name b's real addresses, which identify a mapped network only at its own gateway.
-  const isNamed = lan !== undefined && (!lan.isMapped || gatewaysOf(state, "b").includes(exit));
-  const lans = state.networks.filter(({ site, real }) => site === entry && familyOf(real) === 4);
+  const named = legs.filter((leg) => lan !== undefined && (!lan.isMapped || gatewaysOf(state, "b").includes(leg.exit)));
+  const isNamed = named.length > 0;
+  const lans = namedLansAt(state, entry);
   const isServed = ({ to }: Permission) => to !== "internet" && hasAddress(to, addressIn(lan?.real ?? "", HOST.served));
   return {
     governed: [
       ...(isNamed && state.servicesFollowRules ? lans : []),
       ...state.devices.filter(({ device }) => device?.gateway === entry),
     ],
+    refusesUnnamed: state.servicesFollowRules && named.some((leg) => namedLansAt(state, leg.entry).length > 0),
     allowed: isNamed ? permissionsOf(state).filter((one) => one.from.network.site === entry && isServed(one)) : [],
   };
 }
