@@ -23,8 +23,9 @@ const PATHS = ["direct", "long", "drops", "rejects", "slow"] as const;
  * Only the clients' gateway is replaced in these cases.
  * - `own-address`: like `long`, and the client's router is a service's own address. No route matches its connections.
  * - `silent-server`: the server answers no SYN for a while, and the restart begins halfway through that time.
+ * - `unproxied`: the connections take the tunnel, which is down during the restart if it runs in userspace.
  */
-const AT_ENTRY = ["own-address", "silent-server"] as const;
+const AT_ENTRY = ["own-address", "silent-server", "unproxied"] as const;
 
 export interface Upgrade {
   readonly name: string;
@@ -51,8 +52,6 @@ const SETTLE_S = 7;
 const SILENT_S = 14;
 /** Longer than an entry accepts clients at once because their server has just answered. */
 const EVIDENCE_S = 2;
-/** With more connections, the repeated SYNs would exceed the client's share, and take the tunnel instead of Pegasus. */
-const SILENT_CHURN_EVERY_S = 0.1;
 const SERVICE_ADDRESS = `${LANS.entry}.200`;
 const LONG_LINE = { roundTripMs: 200, lossPercent: 0, downMbit: 100, upMbit: 100, queueMs: 50 };
 const SYN = "tcp flags syn / syn,ack";
@@ -83,13 +82,14 @@ async function play({ name, hub, path }: Upgrade, sites: Sites, checkout: string
     if (path === "drops" || path === "rejects" || path === "slow")
       await addChain("branch", `iifname wan-${hub} ${SYN} counter name futile ${verdict}`);
     await (path === "own-address" ? routeThroughService(cluster, pair) : cluster.allowAll());
+    if (path === "unproxied") await cluster.arctic("exit", "access update mesh --no-proxy");
     await pair.command("open");
 
     if (path === "silent-server") {
       await shell(sites, pair.server, `nft '${SILENCE}'`);
       await sleep(EVIDENCE_S * 1000);
     }
-    pair.send(path === "silent-server" ? `churn ${SILENT_CHURN_EVERY_S}` : "churn");
+    pair.send("churn");
     await nft("reset counter ip isp futile");
     if (path === "slow") await addChain("slow", `oifname wan-${hub} ${SYN} drop`);
     // The server returns on time even if the restart is slow, because the clients do not wait for ever.

@@ -284,6 +284,11 @@ function afterRouting(ruleset: Ruleset): Chain[] {
           const answer = `${icmp} type destination-unreachable ${icmp} code admin-prohibited`;
           return `${answer} meta mark set ${ip} daddr map @refused${family} delete @refused${family} { ${ip} daddr : ${markText(0)} } accept`;
         }),
+        // A tunnel in userspace has no routes during a restart. Its TCP clients repeat their packets instead of giving up.
+        ...[
+          "icmp type destination-unreachable icmp code host-unreachable",
+          "icmpv6 type destination-unreachable icmpv6 code no-route",
+        ].map((error) => `${error} ct direction reply ct protocol tcp ct mark & ${markText(ENTRY_ROLE)} != 0 drop`),
         "ct direction reply ct mark @exit_flows goto host_replies",
         ...(ruleset.isInHostNamespace ? RETURN_TO_PEGASUS : []),
       ],
