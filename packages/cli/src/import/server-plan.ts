@@ -36,10 +36,6 @@ export interface ServerPlan {
   readonly omissions: string[];
 }
 
-/** Every import has this omission, because the file does not show the host's firewall. */
-export const PORT_FORWARDS =
-  "any port forward from the internet to a client: let a reverse proxy on the gateway connect to the client instead";
-
 const HOOK = "Arctic never runs these commands. Move their firewall and NAT rules to the host's own firewall";
 const CONSEQUENCES: Readonly<Record<string, string>> = {
   PreUp: HOOK,
@@ -103,6 +99,10 @@ export function planServerImport(file: ServerFile, target: ImportTarget): Server
       );
     const ipv6 = client.allowedIps.filter(isIpv6).map(hostOrNetwork).filter(isClientIpv6);
     const name = newName(nameLike(label ?? "") ?? `client-${address?.replaceAll(".", "-") ?? line}`);
+    if (address === undefined && routed.length === 0)
+      omissions.push(
+        `the file of ${name} (line ${line}): it has no IPv4 address, so it needs a new one: arctic devices update ${name} --new-key`,
+      );
     const [network, ...more] = routed.flatMap((cidr) => {
       const why = whyNotRouted(cidr, lasting);
       if (why !== undefined) omissions.push(`${formatCidr(cidr)} behind ${name}: ${why}`);
@@ -230,7 +230,11 @@ function omissionsOf({ ignored, addresses, clients }: ServerFile): string[] {
     );
   if (clients.some(({ allowedIps }) => allowedIps.some(isIpv6)))
     omissions.push("IPv6 inside the tunnel: the gateway refuses it, so programs fall back to IPv4");
-  omissions.push(PORT_FORWARDS);
+  // The file shows neither the host's firewall nor its programs.
+  omissions.push(
+    "any port forward from the internet to a client: let a reverse proxy on the gateway connect to the client instead",
+    "the interface's name: a program or a firewall rule that names the old interface must name arctic-dev instead",
+  );
   return omissions;
 }
 

@@ -26,6 +26,13 @@ export const CANARY_ADDRESS = "198.19.0.54";
 /** The canary of the cluster's domain or of a forwarded domain. No user's name has an underscore. */
 export const canaryIn = (domain: string): string => `_arctic-probe.${domain}`;
 
+/** Bounds the probes, and the faults that they may cause. */
+const MAX_PROBED_ALIASES = 8;
+
+/** The aliases, without their wildcards, for which a gateway checks that its site's own DNS server forwards them. */
+export const probedAliasesOf = ({ aliases = [] }: PlanResolver): string[] =>
+  [...new Set(aliases.map(({ name }) => name.replace(/^\*\./, "")))].slice(0, MAX_PROBED_ALIASES);
+
 const DNSMASQ_OPTIONS = [
   "--keep-in-foreground",
   "--conf-file=/dev/null",
@@ -139,7 +146,7 @@ export function proxyTable(settings: ResolverSettings): ProxyTable {
     ({ zone }) => zone,
   );
   const forwardedZones = [...forwards.map((one) => one.domain), ...forwardsByReverseZone.keys()];
-  const canaries = [...[domain, ...forwardedZones].map(canaryIn), publicCanary];
+  const canaries = [...[domain, ...forwardedZones, ...probedAliasesOf(plan)].map(canaryIn), publicCanary];
   const internal = [
     // A denial of a name would also deny the names below it (RFC 8020).
     ...(isOwnDomain ? [domain, ...records.flatMap(({ name }) => parentsOf(name, domain))] : []).map((name) => ({

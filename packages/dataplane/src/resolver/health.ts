@@ -7,7 +7,7 @@ import { CHECKS_TIMING } from "../base/timing/resolver.ts";
 import type { HostFaultCode } from "../plan/contract/inspection.ts";
 import { RESOLVER_PORT } from "../plan/contract/resolver.ts";
 import type { Probe, ProbeOutcome } from "./canary-probes.ts";
-import { canaryIn } from "./configuration.ts";
+import { canaryIn, probedAliasesOf } from "./configuration.ts";
 import type { Forwarding } from "./forwarders.ts";
 
 /** A longer list would not fit into a gossiped fault. */
@@ -66,13 +66,23 @@ export function questionsFor(site: ResolverSite, outcomeOf: OutcomeOf): Question
   return [
     { ...forCluster, server, fault: fault("resolver_failed", { cause: "wrong_answer", server }) },
     ...taken.slice(0, 1).flatMap((address) => {
-      const asked = { ...forCluster, server: address, fault: portTaken(site, address) };
+      const zones = [forwarding.served.domain, ...domainsElsewhere(site)];
+      const asked = { ...forCluster, server: address, fault: portTaken(zones, address) };
       // That program may also ask a domain's servers itself. A canary that it does not forward goes to the internet.
       const everyMs = profileOf({ isMetered }).dnsProbeEveryMs;
       const working = domainsElsewhere(site).filter((domain) =>
         ofZones.some(({ canary }) => canary === `${LABEL}.${domain}`),
       );
-      return [asked, ...working.map((domain) => ({ ...asked, canary: canaryIn(domain), orZone: domain, everyMs }))];
+      return [
+        asked,
+        ...working.map((domain) => ({ ...asked, canary: canaryIn(domain), orZone: domain, everyMs })),
+        ...probedAliasesOf(forwarding.served).map((name) => ({
+          ...asked,
+          canary: canaryIn(name),
+          everyMs,
+          fault: portTaken([name], address),
+        })),
+      ];
     }),
     ...(expectsPublic ? [questionIn("example.org", profileOf({ isMetered }).dnsProbeEveryMs, ofPublic)] : []),
     ...ofZones,
@@ -93,7 +103,7 @@ function domainsElsewhere({ forwarding, taken }: ResolverSite): string[] {
   return elsewhere.map(({ domain }) => domain);
 }
 
-function portTaken(site: ResolverSite, address: string): Fault<HostFaultCode> {
-  const domains = [site.forwarding.served.domain, ...domainsElsewhere(site)].slice(0, MAX_DOMAINS_IN_ADVICE).join(" ");
+function portTaken(names: readonly string[], address: string): Fault<HostFaultCode> {
+  const domains = names.slice(0, MAX_DOMAINS_IN_ADVICE).join(" ");
   return fault("resolver_port_taken", { address, domains, port: String(RESOLVER_PORT) });
 }

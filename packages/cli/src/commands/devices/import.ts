@@ -23,7 +23,7 @@ import { readDeviceList } from "../../import/device-list.ts";
 import { failureAt } from "../../import/failure-at.ts";
 import { oldAccessLines } from "../../import/old-access.ts";
 import { isServerFile, readServerFile, type ServerFile } from "../../import/server-file.ts";
-import { PORT_FORWARDS, planServerImport } from "../../import/server-plan.ts";
+import { planServerImport } from "../../import/server-plan.ts";
 import type { GlobalFlags } from "../../oclif/base-command.ts";
 import { directClient } from "../../session/direct-client.ts";
 import { pickPeer } from "../../session/pick.ts";
@@ -125,13 +125,13 @@ export default class DevicesImport extends PolicyCommand {
     const unchanged = is_changed ? "Stored the server's keys and port. The file has no new devices." : NOTHING_NEW;
     const advice =
       added.length === 0 ? [] : oldAccessLines({ ...target, cluster: (await observeAccess(client)) as ObservedAccess });
-    const claim = omissions.every((text) => text === PORT_FORWARDS)
-      ? "Existing files keep working."
-      : "They need no new files, but may depend on what was not carried over.";
     this.print(flags, { added, not_carried_over: omissions }, () =>
       added.length === 0
         ? unchanged
-        : [`Imported ${countText(added.length, "device")}. ${claim}`, ...advice].join("\n"),
+        : [
+            `Imported ${countText(added.length, "device")}. They may depend on what was not carried over.`,
+            ...advice,
+          ].join("\n"),
     );
   }
 

@@ -50,14 +50,19 @@ export function decide(view: View, query: Message): Decision {
   const { question } = query;
   const route = routeOf(view, question.name.text);
   const own = isQuery(query) ? addressesOf(view, hostOf(question)) : undefined;
-  if (own !== undefined && (ADDRESS_TYPES.includes(question.type) || route.type === "local")) {
-    const answers = own
-      .map((hex) => Buffer.from(hex, "hex"))
-      .map((data) => ({ ...question, type: data.length === 4 ? TYPE.A : TYPE.AAAA, ttl: 0, data }))
-      .filter(({ type }) => question.type === type || question.type === TYPE.ANY);
-    return { type: "reply", reply: { ...emptyReply(query, FLAG.AA), answers } };
-  }
+  if (own !== undefined && (ADDRESS_TYPES.includes(question.type) || route.type === "local"))
+    return { type: "reply", reply: addressReply(query, own) };
   return route.type === "local" ? { type: "reply", reply: emptyReply(query, RCODE.NXDOMAIN) } : route;
+}
+
+/** Answers the message's question with those of the addresses that it asks for. */
+function addressReply(message: Message, addresses: readonly string[]): Message {
+  const { question } = message;
+  const answers = addresses
+    .map((hex) => Buffer.from(hex, "hex"))
+    .map((data) => ({ ...question, type: data.length === 4 ? TYPE.A : TYPE.AAAA, ttl: 0, data }))
+    .filter(({ type }) => question.type === type || question.type === TYPE.ANY);
+  return { ...emptyReply(message, FLAG.AA), answers };
 }
 
 /** @param flags the response code, and any further flags. */
@@ -78,6 +83,12 @@ export function udpLimitOf({ additionals }: Message): number {
 /** Returns the reply for the client, which is the same object if nothing must change. */
 export function filterReply(view: View, { servers, mappings }: Forward, reply: Message): Message {
   if (!isQuery(reply)) return reply;
+  const { question } = reply;
+  const [own] = targetsIn(reply).flatMap((name) => [addressesOf(view, name) ?? []].filter(({ length }) => length > 0));
+  // A name in a forwarded domain is internal too, so it gets the addresses of the internal name that it leads to.
+  const isOfForwardedDomain = routeOf(view, question.name.text) !== view.routes.get("*");
+  if (own !== undefined && isOfForwardedDomain && question.type !== TYPE.CNAME && ADDRESS_TYPES.includes(question.type))
+    return addressReply(reply, own);
   const isOverridden = (name: string): boolean => {
     const route = routeOf(view, name);
     if (route.type === "local") return false;
@@ -85,7 +96,9 @@ export function filterReply(view: View, { servers, mappings }: Forward, reply: M
       route.type === "forward" && route !== view.routes.get("*") && route.servers.join() !== servers.join();
     return isOfOtherDomain || addressesOf(view, name) !== undefined;
   };
-  const flat = flatten(reply, isOverridden);
+  // Public servers deny the names in the cluster's domain.
+  const isDenied = own !== undefined && rcodeOf(reply) === RCODE.NXDOMAIN;
+  const flat = flatten(reply, isOverridden, isDenied);
   const filter = (records: readonly ResourceRecord[]): readonly ResourceRecord[] => {
     const kept = records
       .filter((record) => !ADDRESS_TYPES.includes(record.type) || !isOverridden(hostOf(record)))
@@ -99,14 +112,12 @@ export function filterReply(view: View, { servers, mappings }: Forward, reply: M
 }
 
 /** Replaces a chain of CNAMEs that touches an overridden name with its result, so the question keeps its data. */
-function flatten(reply: Message, isOverridden: (name: string) => boolean): Message {
+function flatten(reply: Message, isOverridden: (name: string) => boolean, isDenied: boolean): Message {
   const { question, answers } = reply;
   const isMissing = rcodeOf(reply) === RCODE.NXDOMAIN;
   const isAsked = isOverridden(question.name.text);
-  const targets = answers
-    .filter(({ type, data }) => type === TYPE.CNAME && data.length > 0)
-    .map(({ data }) => readName(data, 0).name.text);
-  if (!(isAsked ? isMissing || targets.length > 0 : targets.some(isOverridden))) return reply;
+  const targets = targetsIn(reply);
+  if (!(isAsked ? isMissing || targets.length > 0 : isDenied || targets.some(isOverridden))) return reply;
   const bare = {
     ...reply,
     flags: reply.flags & ~FLAG.AD,
@@ -126,6 +137,11 @@ function flatten(reply: Message, isOverridden: (name: string) => boolean): Messa
     answers: results.map((record) => ({ ...record, name: question.name, ttl })),
   };
 }
+
+const targetsIn = ({ answers }: Message): string[] =>
+  answers
+    .filter(({ type, data }) => type === TYPE.CNAME && data.length > 0)
+    .map(({ data }) => readName(data, 0).name.text);
 
 /** Removes the address hints of an HTTPS or SVCB record whose target is overridden (RFC 9460 section 7.3). */
 function withoutHints(record: ResourceRecord, isOverridden: (name: string) => boolean): ResourceRecord {

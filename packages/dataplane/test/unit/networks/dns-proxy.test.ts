@@ -69,6 +69,7 @@ test.each(["wiki.example.org", "git.corp.example.net"])(
 
 test.each([
   ["db.lab.arctic.internal", RCODE.NOERROR, 60],
+  ["db.lab.arctic.internal", RCODE.NXDOMAIN, 0],
   ["wiki.example.org", RCODE.NXDOMAIN, 0],
   ["git.corp.example.net", RCODE.NXDOMAIN, 0],
 ])("a CNAME to %s stays if only Arctic knows that name, but no cache keeps a denial", (target, rcode, ttl) => {
@@ -98,6 +99,14 @@ test.each([
     return messageOf("www.example.org", 0, recordOf("www.example.org", TYPE.HTTPS, data));
   };
   expect(filterReply(VIEW, UPSTREAM, replyWith(params))).toEqual(replyWith(kept));
+});
+
+test("a name in a forwarded domain that leads to an alias gets the alias's address", () => {
+  const chain = [cname("intranet.corp.example.net", "wiki.example.org"), address("wiki.example.org")];
+  const { answers } = filterReply(VIEW, UPSTREAM, messageOf("intranet.corp.example.net", 0, ...chain));
+  expect(answers.map(({ name, data }) => [name.text, data.join(".")])).toEqual([
+    ["intranet.corp.example.net", "10.0.0.7"],
+  ]);
 });
 
 test("the cache keeps a positive reply with its flag AD until its TTL ends, and keeps no denial", () => {

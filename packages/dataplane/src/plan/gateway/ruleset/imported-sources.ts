@@ -24,9 +24,15 @@ export function importedSources(
     cidrs.flatMap((text) => parseCidr(text) ?? []),
   );
   const own = ownAddresses(table, links, 4);
+  // A peer that only routes a LAN has no address in any subnet.
+  const serverOf = (cidrs: readonly Cidr[]): number =>
+    Math.max(
+      0,
+      servers.findIndex((text) => cidrs.some((one) => contains(networkOf(text) as Cidr, one))),
+    );
   const parts = servers.map((text, at) => {
     const subnet = networkOf(text) as Cidr;
-    const behind = devices.filter((cidrs) => cidrs.some((one) => contains(subnet, one))).flat();
+    const behind = devices.filter((cidrs) => serverOf(cidrs) === at).flat();
     const name = `imported_source${at}`;
     const rules = addressIn("daddr", behind).flatMap((match) => [
       ...(at === 0 ? [] : [`fib saddr type local ip saddr ${first} ${match} snat ip to ${others[at - 1]}`]),
