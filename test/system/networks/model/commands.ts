@@ -40,6 +40,8 @@ export function commandsBetween(before: State, after: State): string[] {
     }),
     ...after.rules.flatMap((rule) => ruleCommands(before, after, rule)),
     ...gone.filter((rule) => isResolved(after, rule)).map(deletion),
+    // A network cannot be deleted while a service depends on its rules.
+    ...before.services.filter((name) => !after.services.includes(name)).map((name) => `services delete ${name} --yes`),
     ...namesOf(before)
       .filter((name) => !namesOf(after).includes(name))
       .map((name) => `networks delete ${name} --yes`),
@@ -50,7 +52,6 @@ export function commandsBetween(before: State, after: State): string[] {
         const rules = after.servicesFollowRules ? "" : " --no-follow-rules";
         return `services create --name ${name} --source-peer ${entry} --target-peer ${exit} --dest-cidr ${SERVED}${rules}`;
       }),
-    ...before.services.filter((name) => !after.services.includes(name)).map((name) => `services delete ${name} --yes`),
   ];
 }
 
