@@ -1,3 +1,4 @@
+import { isContainerBridge } from "@arctic/core/internal/base";
 import * as z from "zod";
 import { type Cidr, type IpAddress, isInCidr, networkOf, parseAddress } from "../../base/addresses/cidr.ts";
 import { entriesOf, lenient, listFrom } from "../../base/linux/tool-json.ts";
@@ -76,10 +77,10 @@ export function linksFromIp(json: string): HostLink[] {
  */
 export const isPlainName = (name: string): boolean => /^[^\s"'\\*#]+$/.test(name);
 
-/** The names that container engines and libvirt give to their own bridges and interfaces. */
-const CONTAINER_LINKS = /^(docker|br-[0-9a-f]{12}$|podman|cni|cbr|flannel|cali|cilium|lxc|virbr|vnet|veth)/;
+/** The names that container engines and libvirt give to their other interfaces. */
+const CONTAINER_LINKS = /^(docker|podman|cni|cbr|flannel|cali|cilium|lxc|virbr|vnet|veth)/;
 
-export const isContainerLink = ({ name }: HostLink): boolean => CONTAINER_LINKS.test(name);
+export const isContainerLink = ({ name }: HostLink): boolean => isContainerBridge(name) || CONTAINER_LINKS.test(name);
 
 /** The interface's addresses, except link-local addresses. */
 export const addressesOn = ({ addresses }: HostLink): IpAddress[] =>
