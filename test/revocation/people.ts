@@ -10,6 +10,8 @@ import type { Knowledge, Subject } from "./model.ts";
 import { issueTokens } from "./tokens.ts";
 
 const LEASE_DAYS = 30;
+/** Apart from the signed devices' fixed addresses, because a gateway draws an enrolled device's address at random. */
+const RANGE = "10.99.0.64/26";
 const NAMES = ["anna", "ben", "carla"];
 const LABEL_BY_SITE = { hq: "laptop", north: "phone" };
 
@@ -130,7 +132,7 @@ export async function enrolPeople(
 ): Promise<{ people: People; issueTokensAt(stateDir: string): void }> {
   const provider = await startIdentityProvider({ redirectUris: ["https://vpn.example/callback"] });
   const { issuer } = provider;
-  const terms = `--issuer ${issuer} --client-id ${PUBLIC_CLIENT_ID} --public-client --group staff=* --lasts ${LEASE_DAYS}d`;
+  const terms = `--issuer ${issuer} --client-id ${PUBLIC_CLIENT_ID} --public-client --group staff=* --lasts ${LEASE_DAYS}d --range ${RANGE}`;
   try {
     for (const site of Object.keys(LABEL_BY_SITE))
       await run(`sign-in setup ${terms} --peer ${site} --page-url https://${site}.example`);
