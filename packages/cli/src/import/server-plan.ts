@@ -36,6 +36,7 @@ export interface ServerPlan {
   readonly omissions: string[];
 }
 
+const MULTICAST = parseCidr("224.0.0.0/4") as Cidr;
 const HOOK = "Arctic never runs these commands. Move their firewall and NAT rules to the host's own firewall";
 const CONSEQUENCES: Readonly<Record<string, string>> = {
   PreUp: HOOK,
@@ -212,6 +213,7 @@ function addressesOf(
 
 function whyNotRouted(routed: Cidr, networks: ObservedAccess["networks"]): string | undefined {
   if (routed.prefix === 0) return "a device cannot be a gateway to the internet";
+  if (contains(MULTICAST, routed)) return "Arctic carries no multicast";
   const other = networks.find(({ cidr, as = cidr }) => !as.endsWith("/0") && overlaps(parseCidr(as) as Cidr, routed));
   return other && `it overlaps the network ${other.name}, which Arctic carries already`;
 }

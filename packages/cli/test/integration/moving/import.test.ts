@@ -53,6 +53,11 @@ test("a refusal and a dry run change nothing", async () => {
   expect(await imported(SERVER.replace("10.8.0.4", "10.1.0.4"))).toEqual(refusal("overlaps the network hq"));
   expect(await imported(SERVER.replace("10.8.0.4", "10.8.0.2"))).toEqual(refusal("line 18"));
   expect(await imported(SERVER.replace("51820", "51840"))).toEqual(refusal("the port of this gateway's tunnel"));
+  for (const [text, said] of [
+    [SERVER.replace("10.8.0.2/32, ", ""), "it has no IPv4 address, so it needs a new one"],
+    [SERVER.replace("10.21.0.0/24", "224.0.0.0/4"), "224.0.0.0/4 behind hq-2: Arctic carries no multicast"],
+  ] as const)
+    expect(await imported(text, "--dry-run")).toEqual({ isDone: true, said: expect.stringContaining(said) });
   dataplane.deviceReport = { ...deviceReport, is_port_taken: true };
   expect(await imported(SERVER)).toEqual(refusal("UDP port 51820"));
   expect(await imported(SERVER, "--dry-run")).toEqual({

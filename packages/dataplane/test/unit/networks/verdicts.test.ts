@@ -159,6 +159,7 @@ describe("a network to which only the default route leads", () => {
   test.each<[string, Partial<HostInfo>]>([
     ["a host with one link", { links: uplink }],
     ["a host whose other link is Docker's", { links: [...uplink, link("docker0", ["172.17.0.1/16"])] }],
+    ["a host whose other link is Incus's", { links: [...uplink, link("incusbr0", ["10.77.0.1/24"])] }],
     ["a gateway with a route to it", { routes: [route("10.42.0.0/24", "lan0")] }],
     ["a gateway with a route around it", { routes: [route("10.0.0.0/8", "lan0")] }],
     ["a gateway with a route to a part of it", { routes: [route("10.42.0.0/25", "lan0")] }],
