@@ -262,8 +262,9 @@ export class Resolver {
     const chosen = usable.find(({ length }) => length > 0) ?? [];
     this.#loopingUpstream = chosen.length === 0 ? (listed[0] ?? "127.0.0.1") : undefined;
     this.#upstreams = chosen.toSorted((a, b) => Number(isSilent(a)) - Number(isSilent(b)));
-    if (chosen.some((server) => outcomeOf(server) === "answers") && !isDeepStrictEqual(chosen, remembered)) {
-      this.#memory = { canary, upstreams: chosen };
+    const working = [chosen, former].find((list) => list.some((server) => outcomeOf(server) === "answers"));
+    if (working !== undefined && !isDeepStrictEqual(working, remembered)) {
+      this.#memory = { canary, upstreams: [...working] };
       await state.save(RESOLVER_FILE, JSON.stringify(this.#memory));
     }
     return { candidates: lists.slice(0, usable.indexOf(chosen) + 1 || undefined).flat(), memory: this.#memory };
