@@ -62,6 +62,7 @@ async function start(
     apiHost: host,
     apiPort: 10_000 + number,
     heartbeatEveryMs: 60_000 / SLOWER,
+    isBootstrapOpen: true,
     logLevel: "error",
     dataplaneSocket: `${folder}/branch${number}/control.sock`,
   });
