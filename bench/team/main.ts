@@ -105,8 +105,8 @@ async function pagePauses(): Promise<{ tablesMs: number; longestMs: number }> {
     await tab.waitForTimeout(1_500);
     return await tab.evaluate(`pagePauses(${JSON.stringify(anna.invite())}, ${CHANGES})`);
   } finally {
-    await browser.close();
-    await anna.close();
+    // Without a store, anna needs the page to confirm her writes.
+    await anna.close().finally(() => browser.close());
     server.close();
   }
 }
