@@ -71,10 +71,14 @@ function problemOf({ plan, cache }: Scenario, question: Question, before: Answer
   const isForwarded = (other: string): boolean => plan.forwards.length > 0 && isWithin(other, FORWARDED);
   if (after.records.some((record) => isForwarded(record.name) && OUTSIDE_ADDRESS.test(record.data)))
     return `leads a forwarded name to its public address: ${textOf(after)}`;
-  if (isInternal(name)) {
+  // A forwarded name is internal too, so its chain must not lead to an alias's published address either.
+  const isFollowed = isForwarded(name) && !["CNAME", "MX", "TXT"].includes(type);
+  const targets = before.records.flatMap((record) => (record.type === "CNAME" ? record.data.slice(0, -1) : []));
+  const owner = [name, ...(isFollowed ? targets : [])].find(isInternal);
+  if (owner !== undefined) {
     if (type === "MX" || type === "TXT")
       return unless(dataOf({ ...before, status: "NOERROR" }, type), dataOf(after, type));
-    const own = (addressesOf(plan, name) ?? []).filter((address) => type === (address.includes(":") ? "AAAA" : "A"));
+    const own = (addressesOf(plan, owner) ?? []).filter((address) => type === (address.includes(":") ? "AAAA" : "A"));
     return type === "ANY"
       ? unless("NOERROR", after.status)
       : unless(["NOERROR", ...own].join(" "), dataOf(after, type));

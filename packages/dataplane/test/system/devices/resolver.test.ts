@@ -290,10 +290,12 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     const alone = await startDnsmasq("gateway", "--address=/#/192.0.2.99");
     await expectAnswer("server", GATEWAY, WIKI, "192.0.2.99");
     await expectAnswer("laptop", FIXED, WIKI, "10.71.3.20");
-    await expectFaults("resolver_port_taken");
-    const line = /server=\S+\d/.exec((await faultsOfResolver())[0]?.detail ?? "")?.[0];
+    // One problem names the domains, and each of the two aliases has its own.
+    await expectFaults("resolver_port_taken", "resolver_port_taken", "resolver_port_taken");
+    const lines = (await faultsOfResolver()).map(({ detail }) => `--${/server=\S+\d/.exec(detail ?? "")?.[0]}`);
     await alone.end("SIGTERM");
-    const forwarding = await startDnsmasq("gateway", "--address=/#/192.0.2.99", `--${line}`);
+    const forwarding = await startDnsmasq("gateway", "--address=/#/192.0.2.99", ...lines);
+    await expectAnswer("server", GATEWAY, "wiki.public.test", "10.71.3.20");
     await expectAnswer("server", GATEWAY, "www.public.test", "192.0.2.99");
     await expectAnswer("server", GATEWAY, "dc.corp.example", "10.71.3.10");
     await expectFaults();
