@@ -7,6 +7,8 @@ export { stable } from "./base/stable.ts";
 export { type Collection, type CollectionHost, openCollection } from "./collections/collection.ts";
 export type { InvalidItem, Item } from "./collections/item-copy.ts";
 export { kindsOf, RELAY_RULES } from "./collections/item-record.ts";
+export { PackedDeletions, pageKind, READS_PAGES } from "./collections/packed-deletions.ts";
+export { packerOf } from "./collections/packer.ts";
 export {
   type CollectionOptions,
   type Collections,

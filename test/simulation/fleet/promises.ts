@@ -2,13 +2,16 @@
 import { createHash } from "node:crypto";
 import { createRandom, type Random } from "@arctic/testkit/base/random.ts";
 import { isDeletion } from "../../../packages/host/src/collections/item-record.ts";
+import { isPageOf, PACKED, unpacked } from "../../../packages/host/src/collections/packed-deletions.ts";
 import { KEPT } from "../../../packages/host/src/node/deletions.ts";
 import { type Member, Witness } from "./witness.ts";
 
-/** One history in this many has the real limits, and crosses them once. The others cross small limits often. */
+/** One history in this many has the real limits, and packs deletions once. The others cross small limits often. */
 const UNSCALED_EVERY = 100;
-const REAL_LIMITS = { ...KEPT };
-const SMALL_LIMITS = { deletions: 40, ranges: 1 };
+const REAL_LIMITS = { ...KEPT, ...PACKED };
+const SMALL_LIMITS = { deletions: 40, ranges: 1, from: 4 };
+/** More deletions would take minutes. Only the small limits let pages expire. */
+const LONGEST_FLOOD = 13_000;
 const CLOCK_ERRORS_MS = [0, 0, 0, 2_000, -2_000, 3_600_000, -3_600_000];
 
 export class Promises {
@@ -32,7 +35,9 @@ export class Promises {
   async run(starts: number): Promise<void> {
     const fleet = this.#fleet;
     const isUnscaled = this.#seed % UNSCALED_EVERY === 0;
-    Object.assign(KEPT, isUnscaled ? REAL_LIMITS : SMALL_LIMITS);
+    const { from, ...kept } = isUnscaled ? REAL_LIMITS : SMALL_LIMITS;
+    Object.assign(KEPT, kept);
+    PACKED.from = from;
     await this.#startTogether(this.#pick([[0], [0, 1], [0, 1, 2]]));
     await fleet.settle();
     const events = {
@@ -267,8 +272,17 @@ export class Promises {
     for (const id of ids)
       await change(this.#pick([absent, this.#pick(others)]), id, this.#pick(["put", "delete"] as const));
     await change(absent, fleet.newId(), "put");
+    const flood = Math.min(LONGEST_FLOOD, this.#pick([0.3, 1.5]) * KEPT.deletions);
+    // Both sides write one id, in either order. The later write wins while the pages reach back to the deletion.
+    const [contested = ""] = ids;
+    if (
+      flood < KEPT.deletions &&
+      fleet.running.every(({ process }) => Math.abs(process.computer.clockOffsetMs) <= 2_000)
+    ) {
+      const steps = [() => change(absent, contested, "put"), () => change(this.#pick(others), contested, "delete")];
+      for (const step of this.#pick([steps, steps.toReversed()])) await fleet.world.pass(10_000).then(step);
+    }
     await fleet.world.pass(this.#pick([0, 100_000]));
-    const flood = 1.3 * KEPT.deletions;
     for (const writer of [this.#pick(others), ...(this.#random.next() < 0.3 ? [absent] : [])])
       await fleet.call(writer, async () => {
         for (let left = flood; left > 0; left -= 1) {
@@ -280,9 +294,11 @@ export class Promises {
     await fleet.settle();
     await fleet.world.pass(10_000);
     for (const { name, node } of fleet.running) {
-      const held = [...node.core.node.registry.all()].filter(({ kind }) => kind.startsWith("app.flags"));
-      const deletions = held.filter((record) => "body" in record && isDeletion(record)).length;
-      if (deletions > 1.25 * KEPT.deletions) throw new Error(`${name} keeps ${deletions} deletions`);
+      const held = [...node.core.node.registry.all()].filter((record) => "body" in record);
+      const deletions = held.filter((record) => record.kind === "app.flags!" && isDeletion(record)).length;
+      if (deletions > 2 * PACKED.from) throw new Error(`${name} keeps ${deletions} deletions as records`);
+      const packed = held.filter((record) => isPageOf("app.flags!", record)).flatMap(unpacked).length;
+      if (packed > 10 * KEPT.deletions) throw new Error(`${name} keeps ${packed} packed deletions`);
     }
   }
 

@@ -21,17 +21,26 @@ const third = first.extend({ extra: z.string() });
 /** All devices edit one card, but each changes only the field that is named after it. */
 const cards = z.record(z.string(), z.string());
 const MAX_NOTES = 2;
+/** The world lets a device pack its deletions from two on. */
+const MOST_DELETION_RECORDS = 3;
 /** Versions of the application. The second version accepts the writes of every version. */
 const VERSIONS = [
-  { cards, notes: { schema: first.strict(), maxItems: MAX_NOTES }, presence: { schema: first, expires: true } },
   {
     cards,
+    jobs: first,
+    notes: { schema: first.strict(), maxItems: MAX_NOTES },
+    presence: { schema: first, expires: true },
+  },
+  {
+    cards,
+    jobs: first,
     notes: { schema: second, maxBytes: 20_000 },
     presence: { schema: second, expires: true },
     tags: { schema: second, maxBytes: 20_000 },
   },
   {
     cards,
+    jobs: first,
     notes: { schema: third, maxBytes: 20_000 },
     presence: { schema: third },
     tags: { schema: third, maxBytes: 20_000 },
@@ -95,11 +104,13 @@ class History {
         const fault = this.#random.pick(chosen);
         if (draw < 0.1) await this.#editCard(host);
         else if (draw < 0.45) await this.#write(host);
+        else if (draw < 0.48) await this.#finishJobs(host);
         else if (draw < 0.55) await this.#share(host);
         else if (fault !== undefined && (await this.#strike(fault, host))) faults.push(fault);
         await this.#world.pass(this.#pick([1, 1, 30, 300, 300, 3_000, 12_000]));
       }
       await this.#finish();
+      await this.#syncWithFarClock();
       await this.#tryOldInvite();
     } catch (error) {
       this.#violations.push(`failed: ${error instanceof Error ? error.message : error}`);
@@ -173,6 +184,14 @@ class History {
     await this.#attempt(host, write, `signs the card "${text}"`, () =>
       cards.put("card", { ...cards.get("card"), [device]: text }),
     );
+  }
+
+  /** Adds items and deletes them at once. */
+  async #finishJobs(host: Host): Promise<void> {
+    const { jobs } = host.team;
+    const ids = Array.from({ length: 2 * MOST_DELETION_RECORDS }, (_, at) => `${this.#trace.length} ${at}`);
+    const finish = () => Promise.all(ids.flatMap((id) => [jobs?.put(id, { text: id }), jobs?.delete(id)]));
+    this.#log(host, "finishes jobs", await this.#world.call(host.process, finish).then(() => undefined, String));
   }
 
   /** Resolves to the code of the refusal, if there is one. */
@@ -314,6 +333,29 @@ class History {
     this.#violations.push(...complaints);
   }
 
+  /** A device joins the keeper alone, with a clock by which the records of one of them have expired. */
+  async #syncWithFarClock(): Promise<void> {
+    const keeper = this.#keeper;
+    for (const host of this.#hosts) if (host !== keeper) await this.#setOnline(host, false);
+    const invite = await this.#world.call(keeper.process, () => keeper.team.invite());
+    const computer = {
+      name: "gina",
+      clockOffsetMs: this.#pick([-1_000, 1_000]) * HOUR_MS,
+      disk: new Map(),
+      isDiskFull: false,
+    };
+    const { process, team } = await this.#open(
+      { ...computer, version: 1, listens: false, made: [], unshared: [] },
+      invite,
+    );
+    await this.#world.call(process, () => team.presence?.put("far", { text: "far", extra: "" }));
+    await this.#world.call(process, () => team.notes?.put("far", { text: "far", extra: "" }));
+    if (!(await this.#world.call(process, () => team.synced())))
+      this.#violations.push("stuck: synced() is false with a wrong clock");
+    else if (keeper.team.notes?.get("far") === undefined)
+      this.#violations.push("unsent: synced() is true with a wrong clock, but the keeper lacks the write");
+  }
+
   async #tryOldInvite(): Promise<void> {
     for (const host of this.#hosts) host.clockOffsetMs = INVITE_LASTS_MS;
     const late = await this.#add("fred", 1, false, this.#unusedInvite).catch(() => undefined);
@@ -343,6 +385,11 @@ class History {
       if (staying.some((host) => fieldOf(host, device)?.text !== field?.text)) complaints.push("differs: the card");
     }
     for (const host of staying) {
+      const records = [...host.team.core.node.registry.all()];
+      const kept = records.filter(({ kind, owner }) => owner === host.team.device && kind === "app.jobs!");
+      if (kept.length > MOST_DELETION_RECORDS)
+        complaints.push(`kept: ${host.name} has ${kept.length} records of deleted jobs`);
+      if (host.team.jobs?.list().length) complaints.push(`revived: ${host.name} has a finished job`);
       if (newcomer.team.presence?.get(host.name) === undefined) complaints.push(`lost: the last write of ${host.name}`);
       const listed = host.team.members().flatMap(({ devices }) => devices.map(({ id }) => id));
       if (listed.some((id) => this.#isSureByRemoved.get(id))) complaints.push(`readmitted: ${host.name} lists it`);

@@ -62,6 +62,8 @@ export async function loadLibrary(checkout: string): Promise<Library> {
   const load = (file: string) => import(pathToFileURL(join(checkout, "packages", file)).href);
   const hasHost = existsSync(join(checkout, "packages/host"));
   const clockFile = hasHost ? "host/src/base/clock.ts" : "team/src/team/platform.ts";
+  const packing = "host/src/collections/packed-deletions.ts";
+  if (existsSync(join(checkout, "packages", packing))) (await load(packing)).PACKED.from = 2;
   return { ...(await load("team/src/team/open-team.ts")), ...(await load(clockFile)) };
 }
 

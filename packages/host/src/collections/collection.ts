@@ -4,8 +4,9 @@ import { Listeners } from "../base/listeners.ts";
 import { checkedJson } from "../base/schema.ts";
 import type { InvalidItem, Item } from "./item-copy.ts";
 import { itemIdOf } from "./item-id.ts";
-import { kindsOf } from "./item-record.ts";
+import { kindNameOf, kindsOf } from "./item-record.ts";
 import { hasValue, Items, type ItemsOptions } from "./items.ts";
+import { isPacked, isPageOf, type PackedDeletions, pageKind, unpacked } from "./packed-deletions.ts";
 import { type CollectionOptions, DEFAULT_MAX_ITEMS } from "./schema.ts";
 import { Writer, type WriterHost } from "./writer.ts";
 
@@ -55,6 +56,7 @@ export interface Collection<Input, Output> extends AsyncIterable<readonly Item<O
 /** A collection's dependencies on its team. */
 export interface CollectionHost extends WriterHost {
   readonly me: string;
+  readonly packed: PackedDeletions;
   readonly onElect?: ItemsOptions["onElect"];
   readonly onReplace?: ItemsOptions["onReplace"];
   /** The library's word for its cluster. */
@@ -64,6 +66,8 @@ export interface CollectionHost extends WriterHost {
   memberOf(device: PeerId): string;
   isAdmin(member: string): boolean;
   records(kind: string): readonly LiveRecord[];
+  /** The registry's live records of `pageKind`. */
+  pages(): readonly LiveRecord[];
   /** Whether the node holds exactly this record. */
   isHeld(record: LiveRecord): boolean;
   /** Resolves once all signed records are saved. Rejects with HostError. */
@@ -78,7 +82,7 @@ export interface OpenCollection {
   change(id: string, value: JsonValue | undefined): void;
   /** Applies new or changed records. Ignores records of other collections. */
   apply(records: readonly LiveRecord[]): void;
-  /** Reloads if records of the collection were dropped, or if a writer's member or right has changed. */
+  /** Forgets the records with these keys, and reloads if a writer's member or right has changed. */
   review(dropped: readonly string[]): void;
   /** Reads all records again. */
   reload(): void;
@@ -100,17 +104,22 @@ export function openCollection(name: string, options: CollectionOptions, host: C
     host.onReplace?.(before, after);
   };
   const isPerMember = writers === "author";
-  const items = new Items({ schema, isPerMember, memberOf, mayWrite, isHeld, onElect, onReplace });
+  const durableKind = kindNameOf(name, false);
+  const packedOf = (recordId: string) => host.packed.find(host.pages(), durableKind, recordId);
+  const items = new Items({ schema, isPerMember, memberOf, mayWrite, isHeld, packedOf, onElect, onReplace });
   const writer = new Writer(name, options, host);
   const apply = (records: readonly LiveRecord[]) => {
-    const mine = records.filter(({ kind }) => kinds.includes(kind));
+    const mine = records.flatMap((record) => {
+      if (isPageOf(durableKind, record)) return unpacked(record);
+      return kinds.includes(record.kind) ? record : [];
+    });
     const lost = mine.flatMap((record) => {
-      const winner = record.owner === host.device ? items.winnerReplacedBy(record) : undefined;
+      const winner = host.isOwn(record) ? items.winnerBeatenBy(record) : undefined;
       return winner !== undefined && writer.isLaterThan(winner, record) ? [winner] : [];
     });
     for (const record of mine) writer.note(record);
     const hasChanged = mine.map((record) => items.apply(record)).includes(true);
-    for (const change of lost) writer.repeat(change, items.entriesOf(change.id, host.me));
+    for (const change of new Set(lost)) writer.repeat(change, items.entriesOf(change.id, host.me));
     for (const record of host.aside && mayWrite(host.me) ? mine : []) keepUp(record, replaced.get(record));
     replaced.clear();
     if (hasChanged) listeners.call();
@@ -118,7 +127,8 @@ export function openCollection(name: string, options: CollectionOptions, host: C
   const keepUp = (record: LiveRecord, before: LiveRecord | undefined) => {
     const id = itemIdOf(record.id);
     const entries = id === undefined || record.owner === host.device ? [] : items.entriesOf(id, host.me);
-    if (entries.some((entry) => entry.record === record)) writer.keepUp(id as string, entries, before ? [before] : []);
+    const isCounted = entries.some((entry) => entry.record === record || isPacked(record));
+    if (isCounted) writer.keepUp(id as string, entries, before ? [before] : []);
   };
   const reload = () => {
     const records = kinds.flatMap((kind) => host.records(kind));
@@ -126,7 +136,9 @@ export function openCollection(name: string, options: CollectionOptions, host: C
     if (items.reload(records)) listeners.call();
   };
   const review = (dropped: readonly string[]) => {
-    if (items.hasWritersChanged || dropped.some((key) => kinds.some((kind) => key.startsWith(`${kind}|`)))) reload();
+    if (items.hasWritersChanged || dropped.some((key) => key.startsWith(`${pageKind.name}|`))) return reload();
+    const keys = dropped.map((key) => key.split("|") as [kind: string, device: string, id: string]);
+    if (keys.map((key) => kinds.includes(key[0]) && items.drop(...key)).includes(true)) listeners.call();
   };
   const change = (id: string, value: JsonValue | undefined) => {
     if (!mayWrite(host.me)) throw new HostError("write_refused", "only admins may change it");

@@ -4,9 +4,10 @@ import { validateStored } from "../base/schema.ts";
 import { type ItemChange, ranked, winnerOf } from "./change.ts";
 import { isEdit, mergedValue } from "./fields.ts";
 import { type InvalidItem, type Item, ItemCopy } from "./item-copy.ts";
-import { itemIdOf } from "./item-id.ts";
+import { itemIdOf, recordIdOf } from "./item-id.ts";
 import { ItemList } from "./item-list.ts";
 import { compareRanks, isDeletion, stampOf, timeOf, valueIn } from "./item-record.ts";
+import { isPacked } from "./packed-deletions.ts";
 
 /** One device's record of an item. */
 export interface Entry extends ItemChange {
@@ -27,6 +28,8 @@ export interface ItemsOptions {
   readonly mayWrite: (member: string) => boolean;
   /** Whether the node holds exactly this record. */
   readonly isHeld: (record: LiveRecord) => boolean;
+  /** Returns the deletions of an id that are packed in pages. */
+  readonly packedOf: (recordId: string) => readonly LiveRecord[];
   /** Called when an item's value changes. An absent entry means that the item has no value. */
   readonly onElect?: ((before: Entry | undefined, after: Entry | undefined) => void) | undefined;
   /** Called when a record takes the place of an earlier record of its writer. */
@@ -73,6 +76,7 @@ export class Items {
   apply(record: LiveRecord): boolean {
     const entry = this.#entryOf(record);
     if (entry === undefined) return false;
+    if (isPacked(record)) return this.#elect(this.#keyOf(entry.id, entry.by));
     const before = this.#entryAt(entry);
     // A record's notice may arrive after its successor's.
     const isOutdated = before && (compareRanks(before.record, record) || before.version - entry.version) > 0;
@@ -82,11 +86,24 @@ export class Items {
     return this.#elect(this.#keyOf(entry.id, entry.by));
   }
 
-  /** Returns the item's winning entry if this record has replaced it in the node's registry. */
-  winnerReplacedBy(record: LiveRecord): Entry | undefined {
-    const entry = this.#options.isHeld(record) ? this.#entryOf(record) : undefined;
-    const winner = entry && winnerOf(this.entriesOf(entry.id, entry.by));
-    return entry && winner && winner.record !== record && isSameKey(winner, entry) ? winner : undefined;
+  /** Forgets a record that has left the registry. True if the items have changed. */
+  drop(kind: string, device: string, recordId: string): boolean {
+    const key = this.#keyOf(itemIdOf(recordId) ?? "", this.#options.memberOf(device as PeerId));
+    const isGone = ({ record }: Entry) =>
+      record.kind === kind && record.owner === device && !this.#options.isHeld(record);
+    const rest = this.#entriesByItem.get(key)?.filter((entry) => !isGone(entry)) ?? [];
+    if (rest.length === 0) this.#entriesByItem.delete(key);
+    else this.#entriesByItem.set(key, rest);
+    return this.#elect(key);
+  }
+
+  /** Returns the item's winning entry if this record, which is not applied yet, has the same writer and beats it. */
+  winnerBeatenBy(record: LiveRecord): Entry | undefined {
+    const entry = this.#entryOf(record);
+    const entries = entry === undefined ? [] : this.entriesOf(entry.id, entry.by);
+    // A page counts as soon as the registry has it.
+    const winner = winnerOf(entries.filter((one) => !isPacked(one.record) || one.device !== record.owner));
+    return winner?.device === record.owner && compareRanks(record, winner.record) > 0 ? winner : undefined;
   }
 
   /** Replaces all records. True if the items have changed. */
@@ -106,7 +123,7 @@ export class Items {
 
   /** Returns an item's entries from the members that may write it. */
   entriesOf(id: string, member: string): readonly Entry[] {
-    return this.#counted(this.#entriesByItem.get(this.#keyOf(id, member)) ?? []);
+    return this.#counted(this.#entriesByItem.get(this.#keyOf(id, member)) ?? [], id, member);
   }
 
   /** Returns the entries of each item, as `entriesOf` does. */
@@ -215,6 +232,8 @@ export class Items {
     const { owner: device, version } = record;
     const { count, at, era } = stampOf(record);
     if (id === undefined) return undefined;
+    if (!this.#writerByDevice.has(device as PeerId))
+      this.#writerByDevice.set(device as PeerId, this.#writerOf(device as PeerId));
     return { id, by: this.#options.memberOf(device as PeerId), device, version, count, at, era, record, given: {} };
   }
 
@@ -223,15 +242,17 @@ export class Items {
   }
 
   #add(entry: Entry): void {
-    const device = entry.device as PeerId;
-    if (!this.#writerByDevice.has(device)) this.#writerByDevice.set(device, this.#writerOf(device));
     const key = this.#keyOf(entry.id, entry.by);
     const others = this.#entriesByItem.get(key)?.filter((one) => !isSameKey(one, entry)) ?? [];
     this.#entriesByItem.set(key, [...others, entry]);
   }
 
-  #counted(entries: readonly Entry[]): readonly Entry[] {
-    return entries.filter(({ by }) => this.#options.mayWrite(by));
+  /** Adds an item's packed deletions to its held entries, and leaves out the members that may not write it. */
+  #counted(held: readonly Entry[], id = held[0]?.id, member = held[0]?.by): readonly Entry[] {
+    const { packedOf, isPerMember, mayWrite } = this.#options;
+    const packed = id === undefined ? [] : packedOf(held[0]?.record.id ?? recordIdOf(id));
+    const entries = [...held, ...packed.flatMap((record) => this.#entryOf(record) ?? [])];
+    return entries.filter(({ by }) => mayWrite(by) && (!isPerMember || by === member));
   }
 
   #keyOf(id: string, member: string): string {

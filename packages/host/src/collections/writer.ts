@@ -5,6 +5,7 @@ import { editOf, mergedValue } from "./fields.ts";
 import { itemIdOf, recordIdOf } from "./item-id.ts";
 import { bodyOf, isDeletion, kindNameOf, rankOf, stampOf, valueIn } from "./item-record.ts";
 import type { Entry } from "./items.ts";
+import { isPacked } from "./packed-deletions.ts";
 import { type CollectionOptions, DEFAULT_VALUE_BYTES } from "./schema.ts";
 import { viewOf, withUnknownFields } from "./unknown-fields.ts";
 import { upkeepOf } from "./upkeep.ts";
@@ -15,11 +16,12 @@ export interface WriterHost {
   /** True for shared values. Their writers replace one record, so no fields are merged, and the writer keeps nothing about an id. */
   readonly isShared?: boolean;
   now(): number;
-  /**
-   * When this run began, by the current wall clock. `undefined` once the device has had time to recover the records
-   * that it lost in a restore.
-   */
-  catchingUpSince(): number | undefined;
+  /** When this run began, by the current wall clock. */
+  startedAt(): number;
+  /** True until the device has had time to recover the records that it lost in a restore. */
+  isCatchingUp(): boolean;
+  /** False for a record that another device has signed, as far as the record shows. */
+  isOwn(record: LiveRecord): boolean;
   /** Signs a record, and begins to save it. Throws HostError. */
   sign(kind: string, id: string, body: JsonObject): LiveRecord;
   /** Runs writes that the application has not asked for. Absent if the collection needs none. */
@@ -54,8 +56,10 @@ export class Writer {
     const id = record.owner === this.#host.device && !this.#host.isShared ? itemIdOf(record.id) : undefined;
     if (id === undefined) return;
     const stamp = rankOf(record);
-    const before = this.#stampById.get(id);
-    if (before === undefined || compareStamps(stamp, before) > 0) this.#stampById.set(id, stamp);
+    const order = compareStamps(stamp, this.#stampById.get(id) ?? stamp);
+    if (order < 0) return;
+    if (isPacked(record)) this.#stampById.delete(id);
+    else this.#stampById.set(id, stamp);
   }
 
   /**
@@ -64,11 +68,10 @@ export class Writer {
    * this run, or name the change that they overwrite.
    */
   isLaterThan(winner: Entry, record: LiveRecord): boolean {
-    const since = this.#host.catchingUpSince();
-    if (since === undefined || !this.#early.has(winner.record) || record.body.over === winner.count) return false;
+    if (!this.#early.has(winner.record) || record.body.over === winner.count) return false;
     const stamp = rankOf(record);
-    const isNews = compareStamps(stamp, this.#stampById.get(winner.id) ?? stamp) > 0;
-    return isNews && (stamp.at < since || stamp.at > this.#host.now());
+    const isNews = compareStamps(stamp, this.#stampById.get(winner.id) ?? winner) > 0;
+    return isNews && (stamp.at < this.#host.startedAt() || stamp.at > this.#host.now());
   }
 
   /** Signs a change again, with a stamp that beats these entries of its item. */
@@ -102,7 +105,7 @@ export class Writer {
         ? editOf(before, whole, stamp, JSON.parse(viewOf(schema, stored) ?? "null"))
         : {};
     const records = this.#signChange(id, entries, whole, fieldsAt);
-    if (this.#host.catchingUpSince() !== undefined) for (const record of records) this.#early.add(record);
+    if (this.#host.isCatchingUp()) for (const record of records) this.#early.add(record);
     return records;
   }
 

@@ -71,7 +71,7 @@ export class Device {
   readonly methods: HostMethods;
   readonly warnings: Warnings;
   /** When this run began, by the monotonic clock. */
-  readonly startedAt = clock.elapsedMs();
+  readonly #startedAt = clock.elapsedMs();
   isListening = false;
   /** Why a member has last refused this device. */
   refusal: JoinFailure | undefined;
@@ -177,6 +177,16 @@ export class Device {
     return this.node.peers.list().some(({ standing }) => standing === "member");
   }
 
+  /** When this run began, by the wall clock as it is set now. */
+  get startedAt(): number {
+    return clock.now() - (clock.elapsedMs() - this.#startedAt);
+  }
+
+  /** True until the records that an old copy of the store would lack have had time to arrive. */
+  get isCatchingUp(): boolean {
+    return clock.elapsedMs() < (this.#firstLinkedAt ?? Number.POSITIVE_INFINITY) + SYNCED_WITHIN_MS;
+  }
+
   /** When this run got its first link, by the monotonic clock. */
   get firstLinkedAt(): number | undefined {
     return this.#firstLinkedAt;
@@ -229,11 +239,16 @@ export class Device {
   learnFrom({ records }: Invite): void {
     const unknown = records.filter((record) => !this.holds(record));
     this.engine.tryFeed({ type: "merge", records: unknown });
-    for (const record of unknown) {
-      if (record.kind !== "peer" || !("body" in record) || !this.holds(record)) continue;
-      // Dial the new addresses explicitly. In a large cluster, the node by itself dials only its neighbours.
-      for (const address of record.body.addresses as readonly string[]) this.engine.tryFeed({ type: "join", address });
-    }
+    // In a large cluster, the node by itself dials only its neighbours.
+    this.dialOwnersOf(unknown.filter((record) => this.holds(record)));
+  }
+
+  /** Dials the addresses in the peer records among these records, once. */
+  dialOwnersOf(records: readonly SignedRecord[]): void {
+    for (const record of records)
+      if (record.kind === "peer" && "body" in record)
+        for (const address of record.body.addresses as readonly string[])
+          this.engine.tryFeed({ type: "join", address });
   }
 
   /**
@@ -295,9 +310,12 @@ export class Device {
 
   #onSavedByTab(entries: Entries): void {
     const { store, terms, close } = this.#parts;
-    const records = store.adopt(entries);
+    const { records, dropped } = store.adopt(entries);
     if ((store.get("profile") as Profile | undefined)?.device.peerId === this.id) {
-      this.engine.mergeSaved(records.filter((record) => !this.holds(record)));
+      this.engine.mergeSaved(
+        records.filter((record) => !this.holds(record)),
+        dropped,
+      );
       return;
     }
     this.warnings.warn("duplicate_device", `another tab has joined the ${terms.team} again: reload this page`);

@@ -11,14 +11,22 @@ import {
   type LiveRecord,
   type NodeOptions,
   type Notice,
+  type OwnerId,
   type PeerBody,
   type PeerId,
+  recordKey,
   rfc3339FromMs,
   type SignedRecord,
   versionAt,
 } from "@arctic/core";
 import { createRecordsNode, Driver, isRestriction, StoreError, type Transport } from "@arctic/core/host";
-import { beginSyncCheck, hasBacklog, type SyncCheck, type SyncStatus } from "@arctic/core/internal/fleet";
+import {
+  beginSyncCheck,
+  hasBacklog,
+  type SyncCheck,
+  type SyncStatus,
+  type WithSummaries,
+} from "@arctic/core/internal/fleet";
 import { clock, POLL_MS, sleep } from "../base/clock.ts";
 import { errorFrom, HostError, removedError, type Terms, unsavedError } from "../base/host-error.ts";
 import type { Profile } from "../membership/profile.ts";
@@ -27,7 +35,7 @@ import type { EntryStore } from "../store/entry-store.ts";
 const RENEWED_AFTER_MS = 14 * 86_400_000;
 
 /** The kinds of records that a library stores, and the rules for them. */
-export interface RecordRules extends Pick<NodeOptions, "kinds" | "unknownKinds" | "writesAtOnce"> {
+export interface RecordRules extends Pick<NodeOptions, "kinds" | "unknownKinds" | "writesAtOnce">, WithSummaries {
   /** Default: `createRecordsNode`. */
   readonly createNode?: ((options: NodeOptions) => ClusterNode) | undefined;
   /** What the peer record announces. */
@@ -224,8 +232,11 @@ export class Engine {
     for (const { peerId } of members) this.tryFeed({ type: "path_works", peer: peerId });
   }
 
-  /** Merges records that another tab has saved. That tab has checked their signatures. */
-  mergeSaved(records: readonly SignedRecord[]): void {
+  /**
+   * Merges records that another tab has saved. That tab has checked their signatures.
+   * @param dropped the keys that it has deleted
+   */
+  mergeSaved(records: readonly SignedRecord[], dropped: readonly string[]): void {
     this.#isMergingSaved = true;
     try {
       this.tryFeed({ type: "merge", records });
@@ -235,7 +246,8 @@ export class Engine {
     // Save the current versions. If two tabs wrote the same record concurrently, the losing version may have been saved
     // last. The store skips records that are already saved.
     const { store } = this.#options;
-    store.write({ records: records.flatMap(({ kind, owner, id }) => this.node.registry.get(kind, owner, id) ?? []) });
+    const keys = [...records.map(recordKey), ...dropped].map((key) => key.split("|") as [string, OwnerId, string]);
+    store.write({ records: keys.flatMap((key) => this.node.registry.get(...key) ?? []) });
     store.flush().catch(() => undefined);
   }
 

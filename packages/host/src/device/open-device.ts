@@ -2,6 +2,7 @@
 
 import { type Crypto, type Millis, operatorKeyFrom } from "@arctic/core";
 import { SignatureChecks } from "@arctic/core/host";
+import { isExpired } from "@arctic/core/internal/fleet";
 import { clock } from "../base/clock.ts";
 import { HostError, type JoinFailure, type Terms } from "../base/host-error.ts";
 import { contentOfInvite, type Invite, inviteFrom } from "../membership/invite.ts";
@@ -168,6 +169,8 @@ class Opening<Listen> {
   async #join(invite: Invite): Promise<Device> {
     const newProfile = this.#joining?.newProfile ?? joiningProfile;
     const device = await this.#startNew(newProfile(this.#crypto, clock.now(), invite));
+    // A clock that is far ahead takes the inviter's record for expired, so the node would not dial its addresses.
+    device.dialOwnersOf(invite.records.filter((record) => isExpired(record, clock.now())));
     const failure = await this.#admit(device);
     if (failure === undefined) return device;
     // If there was a link, keep the keys: a member may have admitted them, and its answer may have been lost.

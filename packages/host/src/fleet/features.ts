@@ -1,20 +1,14 @@
 /** The strings in the field `features` of a node's peer record. */
 import type { ClusterNode, PeerId } from "@arctic/core";
 import { HostError } from "../base/host-error.ts";
+import { READS_PAGES } from "../collections/packed-deletions.ts";
+import { featuresOf } from "../membership/features.ts";
 
 const SINCE_0_8 = "expiring-deletions";
-export const OBSOLETE_WRITES = "obsolete-writes";
 /** Every node announces these, because a node of the last release holds back whatever a member does not announce. */
-export const FEATURES: readonly string[] = ["fleets", "shared", SINCE_0_8, OBSOLETE_WRITES];
+export const FEATURES: readonly string[] = ["fleets", "shared", SINCE_0_8, READS_PAGES];
 /** Only a node with a store announces this. */
 export const HAS_STORE = "store";
-
-/** Returns `undefined` until the node's record has arrived. */
-export function featuresOf(node: ClusterNode, peer: PeerId): readonly unknown[] | undefined {
-  const record = node.registry.get("peer", peer, peer);
-  if (record === undefined || !("body" in record)) return undefined;
-  return Array.isArray(record.body.features) ? record.body.features : [];
-}
 
 /** Returns a running member without a feature. The record of a stopped member does not say with which version it will return. */
 export function memberWithout(node: ClusterNode, feature: string): PeerId | undefined {

@@ -1,25 +1,27 @@
 /**
  * Lets a collection of shared values forget its old deletions. Each write gets a dot, and names the dots that it replaces. An
- * admin lists the dots that no held record names any longer, and every node then drops and refuses those writes.
+ * admin packs the deletions into pages, and lists the dots that no held record names any longer. Every node then drops and refuses
+ * those writes, even after their page has expired.
  */
 
-import { base64urlFromBytes, type JsonObject, type LiveRecord } from "@arctic/core";
-import { Dots, obsoleteIn, obsoleteKind, signObsolete } from "@arctic/core/internal/fleet";
+import { base64urlFromBytes, type Decider, type JsonObject, type LiveRecord, nextVersion } from "@arctic/core";
+import { Dots, issueRecord, obsoleteIn, obsoleteKind, signObsolete } from "@arctic/core/internal/fleet";
 import { clock } from "../base/clock.ts";
-import { compareStamps, ranked } from "../collections/change.ts";
+import { ranked } from "../collections/change.ts";
 import { isDeletion } from "../collections/item-record.ts";
 import type { Entry } from "../collections/items.ts";
+import { isPacked, isPageOf, PACKED, pageKind, pagesFor, READS_PAGES } from "../collections/packed-deletions.ts";
 import type { Device } from "../device/device.ts";
-import { memberWithout, OBSOLETE_WRITES } from "../fleet/features.ts";
+import { memberWithout } from "../fleet/features.ts";
 import { deciderOf, isAdmin } from "../membership/keys.ts";
 
 /**
- * `deletions`: the latest deletions stay as records, so that they also beat the earlier writes that have not arrived yet.
+ * `deletions`: the latest deletions stay in pages, so that they also beat the earlier writes that have not arrived yet.
  * `ranges`: the most that one write names.
  */
-export const KEPT = { deletions: 10_000, ranges: 32 };
-/** A node waits one to two of these before it lists a replaced write, because another node's list may name it first. */
-const LISTED_AFTER_MS = 500;
+export const KEPT = { deletions: 250_000, ranges: 32 };
+/** The nodes take turns of this length in the order of their ids, so that usually only the first has anything to write. */
+const TURN_MS = 500;
 const DELETION_BYTES = 400;
 
 /** Returns the records with a value that a deletion beats. */
@@ -31,7 +33,10 @@ function deletedValuesIn(entries: readonly Entry[]): LiveRecord[] {
 
 export class Deletions {
   readonly #device: Device;
+  readonly #kind: string;
   readonly #entriesByItem: () => Iterable<readonly Entry[]>;
+  /** The runs of one node begin with the same text. */
+  readonly #runPrefix: string;
   readonly #run: string;
   #writes = 0;
   /** The replaced writes that neither a record nor a list names. */
@@ -39,18 +44,26 @@ export class Deletions {
   #sinceReview = 0;
   #cancelWait: (() => void) | undefined;
 
-  constructor(device: Device, entriesByItem: () => Iterable<readonly Entry[]>) {
+  constructor(device: Device, kind: string, entriesByItem: () => Iterable<readonly Entry[]>) {
     this.#device = device;
+    this.#kind = kind;
     this.#entriesByItem = entriesByItem;
-    this.#run = base64urlFromBytes(device.signer().crypto.randomBytes(9));
+    this.#runPrefix = device.id.slice(-4);
+    this.#run = this.#runPrefix + this.#randomText(9);
     device.onStop(() => this.#cancelWait && this.#list());
+  }
+
+  isOfEarlierRun({ body }: LiveRecord): boolean {
+    const run: unknown = Array.isArray(body.dot) && body.dot[0];
+    return typeof run === "string" && run !== this.#run && run.startsWith(this.#runPrefix);
   }
 
   /** Returns the fields that a new write adds to its body. */
   fieldsOver(entries: readonly Entry[]): JsonObject {
     const dot = [this.#run, this.#writes++];
-    if (entries.length === 0) return { dot };
-    const replaced = Dots.of(entries.map(({ record }) => record)).beyond(this.#obsolete());
+    const held = heldIn(entries);
+    if (held.length === 0) return { dot };
+    const replaced = Dots.of(held).beyond(this.#obsolete());
     const [replaces] = replaced.rangeCount <= KEPT.ranges ? replaced.encoded() : [];
     return { dot, ...(replaces && { replaces }) };
   }
@@ -62,50 +75,59 @@ export class Deletions {
       .beyond(this.#obsolete());
     if (unnamed.rangeCount === 0 || !this.#isAdmin()) return;
     this.#unlisted.addAll(unnamed);
-    this.#cancelWait ??= clock.after(LISTED_AFTER_MS * (1 + this.#random()), () => this.#list());
+    this.#awaitTurn();
   }
 
   /** Weighs what a new record of the collection leaves behind: its deletion, and the deleted values in the records of other keys. */
   note(record: LiveRecord, entries: readonly Entry[]): void {
-    const wasDue = this.#isReviewDue();
     if (isDeletion(record)) this.#sinceReview += 1;
-    for (const { body } of deletedValuesIn(entries)) this.#sinceReview += JSON.stringify(body).length / DELETION_BYTES;
-    if (wasDue || !this.#isReviewDue()) return;
-    this.#cancelWait?.();
-    // Leave the turn in which the records are applied.
-    this.#cancelWait = clock.after(0, () => this.#list());
+    this.#sinceReview += weightOf(deletedValuesIn(entries));
+    if (this.#sinceReview >= PACKED.from) this.#awaitTurn();
   }
 
-  #isReviewDue(): boolean {
-    return this.#sinceReview >= KEPT.deletions / 4;
+  #awaitTurn(): void {
+    const { node, id } = this.#device;
+    const earlier = () => node.peers.list().filter(({ peerId, reachedBy }) => peerId < id && reachedBy > 0);
+    this.#cancelWait ??= clock.after(TURN_MS * earlier().length, () => this.#list());
   }
 
   #list(): void {
-    const { node, engine } = this.#device;
-    const isReviewDue = this.#isReviewDue();
+    const { node, engine, profile } = this.#device;
+    const isReviewDue = this.#sinceReview >= PACKED.from;
     this.#cancelWait?.();
     this.#cancelWait = undefined;
     if (isReviewDue) this.#sinceReview = 0;
     // A node of 0.8 would keep the listed writes, and so never agree with the others.
-    if (!this.#isAdmin() || memberWithout(node, OBSOLETE_WRITES) !== undefined) return;
-    const dots = isReviewDue ? this.#unlisted.addAll(Dots.of(this.#expired())) : this.#unlisted;
-    const signer = this.#device.signer();
-    const by = deciderOf(signer, signer.profile.member.clientId);
-    const records = signObsolete(by, dots, node.registry.live(obsoleteKind.name), node.cluster.clients);
+    if (!this.#isAdmin() || memberWithout(node, READS_PAGES) !== undefined) return;
+    const by = deciderOf(this.#device.signer(), profile.member.clientId);
+    const pages = isReviewDue ? this.#review(by) : [];
+    const lists = signObsolete(by, this.#unlisted, node.registry.live(obsoleteKind.name), node.cluster.clients);
     this.#unlisted = new Dots();
-    if (records.length > 0) engine.tryFeed({ type: "merge", records });
+    if (pages.length + lists.length > 0) engine.tryFeed({ type: "merge", records: [...pages, ...lists] });
   }
 
-  /** Returns the records of the old deletions, and of all deleted values. */
-  #expired(): LiveRecord[] {
-    const deletions: Entry[] = [];
+  /** Returns pages for the held deletions. Adds those deletions, all deleted values and the expired pages to the unlisted writes. */
+  #review({ crypto, operator, customerId, now }: Decider): LiveRecord[] {
+    const deletions: LiveRecord[] = [];
     const values: LiveRecord[] = [];
     for (const entries of this.#entriesByItem()) {
-      deletions.push(...entries.filter(({ record }) => isDeletion(record)));
+      deletions.push(...heldIn(entries).filter(isDeletion));
       values.push(...deletedValuesIn(entries));
     }
-    const old = deletions.sort((a, b) => compareStamps(b, a)).slice(KEPT.deletions);
-    return [...old.map(({ record }) => record), ...values];
+    const weight = deletions.length + weightOf(values);
+    if (weight < PACKED.from) {
+      // Another node has been first.
+      this.#sinceReview = weight;
+      return [];
+    }
+    const held = this.#device.node.registry.live(pageKind.name).filter((page) => isPageOf(this.#kind, page));
+    let total = Math.max(0, ...held.map(totalOf));
+    this.#unlisted.addAll(Dots.of([...deletions, ...values, ...expiredAmong(held, total)]));
+    return pagesFor(this.#kind, deletions).map((page) => {
+      total += String(page.deleted).split(",").length - 1;
+      const head = { kind: pageKind.name, id: this.#randomText(12), version: nextVersion(undefined, now), customerId };
+      return issueRecord(crypto, operator, head, { body: { ...page, total, ...this.fieldsOver([]) } }) as LiveRecord;
+    });
   }
 
   #obsolete(): Dots {
@@ -117,7 +139,27 @@ export class Deletions {
     return isAdmin(this.#device.node, this.#device.profile.member.clientId);
   }
 
-  #random(): number {
-    return (this.#device.signer().crypto.randomBytes(1)[0] ?? 0) / 256;
+  #randomText(bytes: number): string {
+    return base64urlFromBytes(this.#device.signer().crypto.randomBytes(bytes));
   }
+}
+
+function heldIn(entries: readonly Entry[]): LiveRecord[] {
+  return entries.map(({ record }) => record).filter((record) => !isPacked(record));
+}
+
+/** Returns the number of deletions that take as much memory as these records. */
+function weightOf(records: readonly LiveRecord[]): number {
+  return records.reduce((weight, { body }) => weight + JSON.stringify(body).length / DELETION_BYTES, 0);
+}
+
+/** Returns how many deletions the collection had packed up to the end of a page. */
+function totalOf({ body }: LiveRecord): number {
+  return Number(body.total) || 0;
+}
+
+/** Pages expire many at a time, because each node then builds its index again. */
+function expiredAmong(pages: readonly LiveRecord[], total: number): LiveRecord[] {
+  const before = (share: number) => pages.filter((page) => totalOf(page) <= total - share * KEPT.deletions);
+  return before(1.1).length > 0 ? before(1) : [];
 }

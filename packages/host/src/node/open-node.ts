@@ -6,6 +6,7 @@ import { clock } from "../base/clock.ts";
 import { HostError, type Terms } from "../base/host-error.ts";
 import { inSlices } from "../base/slices.ts";
 import { RELAY_RULES } from "../collections/item-record.ts";
+import { PackedDeletions } from "../collections/packed-deletions.ts";
 import { checkCollection } from "../collections/schema.ts";
 import { openDevice } from "../device/open-device.ts";
 import { checkedOptions } from "../device/options.ts";
@@ -65,7 +66,9 @@ export async function openNodeOn<K extends Kinds, Listen, S extends SharedSchema
   const kinds = Object.entries(options.kinds);
   checkKinds(options.kinds);
   const shared = sharedFrom(options);
+  const summaries = new PackedDeletions();
   const rules = withPresence({
+    summaries,
     kinds: kinds.map(([, kind]) => definitionOf(kind)),
     unknownKinds: { ...RECORD_LIMITS, limitPerOwner: RELAY_RULES.limitPerOwner, compare: compareShared },
   });
@@ -79,7 +82,10 @@ export async function openNodeOn<K extends Kinds, Listen, S extends SharedSchema
   const sharedQueue = new WriteQueue(device, false);
   const opened = [
     ...kinds.map(([property, kind]) => ({ property, ...openRecords(kind, device, queue) })),
-    ...shared.map(([property, schema]) => ({ property, ...openShared(property, schema, device, sharedQueue) })),
+    ...shared.map(([property, schema]) => ({
+      property,
+      ...openShared(property, schema, device, sharedQueue, summaries),
+    })),
   ];
   const peers = new PeerWatch(device);
   device.observe({

@@ -14,6 +14,7 @@ import { type CollectionHost, openCollection } from "../collections/collection.t
 import { itemIdOf, recordIdOf } from "../collections/item-id.ts";
 import { compareRanks, isShared, kindNameOf, valueIn } from "../collections/item-record.ts";
 import { type Entry, hasValue } from "../collections/items.ts";
+import { isPageOf, type PackedDeletions, pageKind } from "../collections/packed-deletions.ts";
 import type { Device } from "../device/device.ts";
 import { refuseIfOutdated } from "../fleet/features.ts";
 import { deciderOf, isAdmin, isValid } from "../membership/keys.ts";
@@ -40,14 +41,20 @@ export function openShared(
   schema: StandardSchemaV1,
   device: Device,
   queue: WriteQueue,
+  packed: PackedDeletions,
 ): OpenRecords<SharedValues<unknown, unknown>> {
   const kind = kindNameOf(name, false);
   const signer = hostOf(device);
-  const deletions = new Deletions(device, () => items.entriesByItem());
-  const entriesOf = (recordId: string) => items.entriesOf(itemIdOf(recordId) ?? "", signer.me);
+  const deletions = new Deletions(device, kind, () => items.entriesByItem());
+  const entriesOf = (recordId: string): readonly Entry[] => {
+    const id = itemIdOf(recordId);
+    return id === undefined ? [] : items.entriesOf(id, signer.me);
+  };
   const elections: Election[] = [];
   const host: CollectionHost = {
     ...signer,
+    packed,
+    isOwn: (record) => deletions.isOfEarlierRun(record),
     onElect: (...election) => void elections.push(election),
     onReplace: (before, after) => deletions.noteReplaced(before, after),
     sign: (_, id, body) => signer.sign(kind, id, { ...body, ...deletions.fieldsOver(entriesOf(id)) }),
@@ -105,10 +112,10 @@ export function openShared(
     },
     apply(records) {
       const own = records.filter(
-        (record) => record.kind === kind && isShared(record) && "body" in record,
+        (record) => "body" in record && (record.kind === kind || isPageOf(kind, record)) && isShared(record),
       ) as LiveRecord[];
       open.apply(own.filter((record) => device.holds(record)));
-      for (const record of own) deletions.note(record, entriesOf(record.id));
+      for (const record of own) if (record.kind === kind) deletions.note(record, entriesOf(record.id));
     },
     drop,
     reload,
@@ -127,7 +134,7 @@ function changeIn(schema: StandardSchemaV1, [before, after]: Election): SharedCh
   return was && frozen({ type: "delete", id: was.id, previous: was.value });
 }
 
-function hostOf(device: Device): CollectionHost {
+function hostOf(device: Device): Omit<CollectionHost, "packed" | "isOwn"> {
   const me = device.profile.member.clientId;
   const { crypto, operator } = deciderOf(device.signer(), me);
   const keyOf = (id: string) => device.node.cluster.clients.key(id as OperatorKeyId);
@@ -138,7 +145,9 @@ function hostOf(device: Device): CollectionHost {
     device: operator.keyId,
     errorOf: withSubject,
     now: () => clock.now(),
-    catchingUpSince: () => undefined,
+    startedAt: () => device.startedAt,
+    isCatchingUp: () => device.isCatchingUp,
+    pages: () => device.node.registry.live(pageKind.name),
     memberOf: (owner) => keyOf(owner)?.clientId ?? owner,
     isAdmin: (member) => isAdmin(device.node, member),
     records: (kind) => device.node.registry.live(kind).filter(isShared),

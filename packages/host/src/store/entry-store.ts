@@ -95,17 +95,19 @@ export class EntryStore implements Store {
     this.#pending = new Map(Object.entries(values));
   }
 
-  /** Updates the cache with entries that another tab has saved in the same backend. Returns the records among them. */
-  adopt(entries: Entries): readonly SignedRecord[] {
+  /** Updates the cache with entries that another tab has saved in the same backend. Returns the changes of records. */
+  adopt(entries: Entries): { readonly records: readonly SignedRecord[]; readonly dropped: readonly string[] } {
     const records: SignedRecord[] = [];
+    const dropped: string[] = [];
     for (const [key, text] of entries) {
       const value = text === undefined ? undefined : objectIn(text);
       const isRecord = value !== undefined && key.startsWith(RECORD_PREFIX);
       if (value === undefined) this.#saved.delete(key);
       else if (!isRecord || !this.#isSettled(key, value as SignedRecord)) this.#saved.set(key, value);
       if (isRecord) records.push(value as SignedRecord);
+      else if (key.startsWith(RECORD_PREFIX)) dropped.push(key.slice(RECORD_PREFIX.length));
     }
-    return records;
+    return { records, dropped };
   }
 
   /**

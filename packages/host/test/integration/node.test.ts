@@ -1,7 +1,8 @@
 import { type Backend, defineKind, HostError, memoryBackend, openNode } from "@arctic/host";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { clock } from "@arctic/host/internal";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
-import { addressOf, kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
+import { addressOf, closeAfterTest, kinds, LOOPBACK, openForTest, type TestNode } from "../support/nodes.ts";
 
 const web = { host: "10.0.0.5", port: 443 };
 const aliveAt = (node: TestNode) => node.peers().flatMap(({ name, isAlive }) => (isAlive ? [name] : []));
@@ -97,12 +98,37 @@ describe("a restored node", () => {
 
     a.setOnline(false);
     const restored = await openForTest({ store });
-    await restored.things.delete("deleted");
+    const others = Array.from({ length: 1_500 }, (_, at) => `other ${at}`);
+    await restored.things.batch(["deleted", ...others].map((id) => ({ type: "delete", id })));
     await restored.close();
     a.setOnline(true);
     await openForTest({ store });
     await expect.poll(() => a.things.list(), { timeout: 20_000 }).toEqual([{ id: "kept", value: 1, owner: b.id }]);
   });
+});
+
+it("repeats a shared write that a wrong clock has dated before a write that the restored store lacks", async () => {
+  const open = async (options: { store?: Backend; listen?: typeof LOOPBACK; invite?: string }) => {
+    const node = await openNode({ shared: { flags: z.string() }, onWarning: () => undefined, ...options });
+    closeAfterTest(node);
+    return node;
+  };
+  const a = await open({ listen: LOOPBACK });
+  const b = await open({ invite: a.invite({ as: "admin" }) });
+  const store = memoryBackend();
+  await b.backup(store);
+  await b.flags.put("mode", "forgotten");
+  await b.close();
+
+  a.setOnline(false);
+  const behind = vi.spyOn(clock, "now").mockImplementation(() => Date.now() - 3_600_000);
+  onTestFinished(() => behind.mockRestore());
+  const restored = await open({ store });
+  await restored.flags.put("mode", "new");
+  a.setOnline(true);
+  await expect
+    .poll(() => [a.flags.get("mode"), restored.flags.get("mode")], { timeout: 20_000 })
+    .toEqual(["new", "new"]);
 });
 
 describe("the list of peers", () => {

@@ -13,7 +13,11 @@ import {
   openCollection,
   openDevice,
   optionsOf,
+  PackedDeletions,
   type Platform,
+  packerOf,
+  pageKind,
+  READS_PAGES,
   RELAY_RULES,
   stable,
 } from "@arctic/host/internal";
@@ -23,19 +27,19 @@ import { memberOf, membersOf } from "./members.ts";
 
 export const TERMS = { library: "@arctic/team", device: "device", team: "team" };
 
-/** How long after its first connection a restored device may take to recover the changes that it has lost. */
-const CATCHES_UP_MS = 5_000;
-
 /** Opens a team on a platform: founds it, joins it, or resumes from the store. */
 export async function openTeamOn<C extends Collections, Listen>(
   platform: Platform<Listen>,
   options: TeamOptions<C, Listen>,
 ): Promise<Team<C>> {
-  const rules = { kinds: allKindsOf(options.collections), unknownKinds: RELAY_RULES, writesAtOnce: true };
+  const summaries = new PackedDeletions();
+  const kinds = [...allKindsOf(options.collections), pageKind];
+  const rules = { kinds, unknownKinds: RELAY_RULES, summaries, features: [READS_PAGES], writesAtOnce: true };
   const device = await withTeamErrors(() => openDevice(platform, { terms: TERMS, rules }, options))();
-  const host = collectionHostOf(device);
+  const host = collectionHostOf(device, summaries);
   const opened = Object.entries(options.collections).map(([name, collection]) => ({
     name,
+    pack: packerOf(device, name),
     ...openCollection(name, optionsOf(collection), host),
   }));
   const memberListeners = new Listeners();
@@ -43,6 +47,7 @@ export async function openTeamOn<C extends Collections, Listen>(
     onRecords(records) {
       const live = records.filter((record): record is LiveRecord => "body" in record);
       for (const { apply } of opened) apply(live);
+      for (const { pack } of opened) pack(live);
     },
     onMembers(dropped) {
       for (const { review } of opened) review(dropped);
@@ -85,17 +90,18 @@ const METHODS: Readonly<Record<Exclude<keyof TeamMethods, "backup" | "invites">,
 };
 const RESERVED: ReadonlySet<string> = new Set([...Object.keys(METHODS), "then"]);
 
-function collectionHostOf(device: Device): CollectionHost {
+function collectionHostOf(device: Device, packed: PackedDeletions): CollectionHost {
   return {
     me: device.profile.member.clientId,
     team: TERMS.team,
     errorOf: asTeamError,
     device: device.id,
     now: () => clock.now(),
-    catchingUpSince() {
-      const caughtUpAt = (device.firstLinkedAt ?? Number.POSITIVE_INFINITY) + CATCHES_UP_MS;
-      return clock.elapsedMs() < caughtUpAt ? clock.now() - (clock.elapsedMs() - device.startedAt) : undefined;
-    },
+    packed,
+    startedAt: () => device.startedAt,
+    isCatchingUp: () => device.isCatchingUp,
+    isOwn: ({ owner }) => owner === device.id,
+    pages: () => device.node.registry.live(pageKind.name),
     memberOf: (peer) => memberOf(device.node, peer),
     isAdmin: (member) => isAdmin(device.node, member),
     records: (kind) => device.node.registry.live(kind),

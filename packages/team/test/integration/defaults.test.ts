@@ -94,3 +94,24 @@ it("lists an invite until it is withdrawn, or seven days have passed", async () 
   expect(anna.invites()).toEqual([]);
   await expect(openTeam({ collections, invite: forgotten })).rejects.toMatchObject({ reason: "expired" });
 });
+
+it("packs deletions, which still beat the older edits of a device that was away", { timeout: 60_000 }, async () => {
+  const { anna, ben, folder } = await pair();
+  await anna.tasks.put("b", task).then(() => anna.synced());
+  ben.setOnline(false);
+  await ben.tasks.put("a", { ...task, title: "before the deletion" });
+  await expect.poll(() => Date.now() - Number(ben.tasks.list()[0]?.at)).toBeGreaterThan(1);
+  const jobs = Array.from({ length: 998 }, (_, at) => `job ${at}`);
+  await Promise.all(jobs.map((id) => anna.tasks.put(id, task)));
+  await Promise.all(["a", "b", ...jobs].map(anna.tasks.delete));
+  await expect.poll(() => anna.core.node.registry.live("app.tasks!").map(({ owner }) => owner)).toEqual([ben.device]);
+  await ben.tasks.put("b", { ...task, title: "after the deletion" });
+  await ben.close();
+
+  const back = await openForTest({ collections, store: join(folder, "ben.db") });
+  expect(await back.synced()).toBe(true);
+  for (const team of [anna, back])
+    expect(team.tasks.list().map(({ value }) => value.title)).toEqual(["after the deletion"]);
+  await back.tasks.put("job 1", task);
+  await expect.poll(() => anna.tasks.get("job 1")).toEqual(task);
+});

@@ -5,7 +5,6 @@
  * records, a peer that has left would count as a member.
  */
 
-import { retentionMs } from "../../base/limits.ts";
 import { type Millis, SECOND_MS } from "../../base/time.ts";
 import {
   boolean,
@@ -25,6 +24,7 @@ import type { OwnerId, PeerId } from "../../identity/id.ts";
 import { BUCKETS } from "../../registry/digest.ts";
 import type { RecordKey } from "../../registry/record.ts";
 import type { RegistryEntry } from "../../registry/registry.ts";
+import { isExpired } from "../../registry/retention.ts";
 import type { FlowControl } from "../connections/flow-control.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
@@ -148,7 +148,7 @@ export class SyncChecks {
         const linked = members();
         const waiting = linked.filter((link) => this.#progress.of(link).passed < check);
         for (const link of waiting) state.timers.set(`${link.id} compare`, 0, () => this.#ask(link));
-        return linked.length > waiting.length && waiting.every((link) => hasFarClock(state, link));
+        return linked.length > 0 && waiting.length === 0;
       },
       statuses: () =>
         members()
@@ -273,6 +273,7 @@ export class SyncChecks {
         // Both sides have reached the target, and differ only in a later write.
         if (version !== ownVersion && Math.min(version, ownVersion) >= target) continue;
         if (earlier !== undefined && this.#isOfDeparted(key, own !== undefined, hash !== undefined)) continue;
+        if (earlier !== undefined && this.#isExpiredAtEither(link, key, target)) continue;
         differing.set(key, target);
         if (own !== undefined && ownVersion > version) offered.push(own);
         else wanted.push(key.split("|") as WantedKey);
@@ -292,16 +293,19 @@ export class SyncChecks {
     return isHere ? registry.get("lease", owner, owner) !== undefined : hooks.fleet?.hasLapsed(owner) === true;
   }
 
+  /** True if one side's clock takes the record for expired. If the clocks are far apart, only the other side holds it. */
+  #isExpiredAtEither(link: Link, key: RecordKey, version: number): boolean {
+    const state = this.#state;
+    const [kind = ""] = key.split("|");
+    const isDurable = state.kinds.has(kind) ? state.kinds.get(kind)?.retention === "durable" : kind.endsWith("!");
+    return !isDurable && isExpired({ version }, state.now.wall + Math.max(0, state.skewMsOf(link) ?? 0));
+  }
+
   #ranges(): (bucket: number) => Ranges {
     const others = new Ranges(this.#state, "others");
     const peers = new Ranges(this.#state, "peers");
     return (bucket) => (bucket % COMPARED < BUCKETS ? others : peers);
   }
-}
-
-/** One side of such a link takes the other side's records for expired, so the two may never agree. */
-function hasFarClock({ now }: NodeState, { heartbeat }: Link): boolean {
-  return heartbeat !== undefined && Math.abs(now.monotonic + heartbeat.clockOffsetMs - now.wall) > retentionMs / 2;
 }
 
 function partsNumbered(number: number): number[] {

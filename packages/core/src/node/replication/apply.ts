@@ -21,6 +21,7 @@ import { isGatekeeperOn, isInviteClosed } from "../membership/admission-policy.t
 import { PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
 import { checkQuota, type QuotaResult } from "./quota.ts";
+import { dropCovered, isCovered } from "./summaries.ts";
 
 interface ApplyEvents {
   /** A record became current. `from` is the link on which it arrived, or undefined for a local write. */
@@ -51,6 +52,14 @@ export class Apply {
   constructor(state: NodeState, events: ApplyEvents) {
     this.#state = state;
     this.#events = events;
+    const { registry, summaries } = state;
+    // Tabs share a store, so a summary may have been saved without the removal of its records.
+    if (summaries !== undefined && registry.live(summaries.kind).length > 0)
+      dropCovered(
+        registry,
+        summaries,
+        Array.from(registry.all(), ({ key }) => key),
+      );
   }
 
   get equivocations(): ClusterView["equivocations"] {
@@ -118,6 +127,9 @@ export class Apply {
     this.#state.keyByOwner.set(record.owner, record.key);
     this.#state.outbox.keep(entry.key, entry.record);
     this.#state.updateTrust(entry.record);
+    const { registry, summaries } = this.#state;
+    if (record.kind === summaries?.kind && !isTombstone(record))
+      dropCovered(registry, summaries, summaries.keysIn(record));
     this.#events.onApplied(entry, from);
   }
 
@@ -176,6 +188,7 @@ export class Apply {
         return err("record_held");
       if (compareWithoutHash(kind ?? unknownKinds, held.record, record) > 0) return err("record_superseded");
     }
+    if (isCovered(registry, this.#state.summaries, record)) return err("record_superseded");
     const publicKey = bytesFromBase64url(record.key);
     const isKnownKey = this.#state.isKeyOf(record.owner, record.key);
     if (publicKey === undefined || !(isKnownKey || doesIdCommitToKey(crypto, record.owner, publicKey)))

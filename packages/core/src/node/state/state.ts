@@ -20,6 +20,7 @@ import { admissionIn, allDecisions, DECISION_KINDS, sortedDecisions } from "../.
 import type { PeerBookEntry } from "../../trust/peer-book.ts";
 import type { NodeOptions } from "../contract/cluster-node.ts";
 import type { NodeFlags } from "../contract/effect.ts";
+import type { Summaries, WithSummaries } from "../replication/summaries.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { type Link, LinkTable } from "./link.ts";
 import type { SerializedRecord } from "./outbox.ts";
@@ -79,6 +80,7 @@ export class NodeState {
   readonly heartbeatEveryMs: number;
   readonly kinds: KindTable;
   readonly unknownKinds: NonNullable<NodeOptions["unknownKinds"]>;
+  readonly summaries: Summaries | undefined;
   readonly registry: Registry;
   readonly timers: Timers;
   readonly time: ClusterTime;
@@ -118,7 +120,7 @@ export class NodeState {
   readonly #isConsentedByRecord = new WeakMap<object, boolean>();
 
   /** @param registry present if the caller has already loaded the stored records into it */
-  constructor(options: NodeOptions, kinds: KindTable, registry?: Registry) {
+  constructor(options: NodeOptions & WithSummaries, kinds: KindTable, registry?: Registry) {
     const license = checkLicense(options.crypto, options.roots, frozenCopy(options.license));
     if (!license.ok) throw new Error(`the license cannot be verified: ${license.rejection.message}`);
     this.startedAt = frozenCopy(options.startedAt);
@@ -141,6 +143,7 @@ export class NodeState {
     this.licenseProgress = this.flags.license ?? { state, behindMs: 0 };
     this.cluster = this.flags.cluster ?? options.cluster;
     this.kinds = kinds;
+    this.summaries = options.summaries;
     this.unknownKinds = options.unknownKinds ?? UNKNOWN_KINDS;
     this.registry = registry ?? new Registry(options.crypto, kinds).load(options.stored.records, this.self);
     this.registry.onDrop = ({ key, record }) => {
