@@ -51,8 +51,9 @@ export type LinkAlert = { readonly fingerprint: string } & (
        * - `link_wanted`: the peer has used a reverse link for a session that another worker serves, or has new workers.
        * - `path_doubted`: a client waits in vain, or the parent asks for a check.
        * - `worker_died`: a retired worker has died with open connections to the peer.
+       * - `reverse_only`: a retiring worker has only reverse links to the peer, because its dials did not reach it.
        */
-      readonly cause: "link_failed" | "link_wanted" | "path_doubted" | "worker_died";
+      readonly cause: "link_failed" | "link_wanted" | "path_doubted" | "worker_died" | "reverse_only";
     }
   /** This worker of the peer has opened a session, so its earlier sessions may be dead. */
   | { readonly cause: "session_opened"; readonly worker: number }

@@ -228,6 +228,9 @@ export class PeerNetwork {
       case "worker_died":
         this.#links.renew(peer.peerId);
         return;
+      case "reverse_only":
+        this.#links.expectOffers(fingerprint);
+        return;
       case "session_opened":
         this.#served.endOrphans(fingerprint, alert.worker);
         // A session that is alive may need a reverse link to show that in time.
@@ -254,6 +257,7 @@ export class PeerNetwork {
     this.#isRetired = true;
     // Close the carriers, because the next data plane of this host needs their ports.
     this.#packetCarriers?.close();
+    for (const fingerprint of this.#links.reverseOnly) this.#options.onAlert?.({ fingerprint, cause: "reverse_only" });
     this.#links.retire();
     this.#relayLinks.retire();
     this.#served.retire();

@@ -121,6 +121,10 @@ export class ReserveLink {
     this.#clock = clock;
   }
 
+  get isEmpty(): boolean {
+    return this.#socket === undefined;
+  }
+
   /** Closes the link if another link is in reserve. */
   put(socket: AuthenticatedSocket): void {
     if (this.#socket !== undefined) {

@@ -12,7 +12,7 @@ import { PeerLinks } from "./peer-links.ts";
  * idle.
  */
 export interface LinksByPeerOptions
-  extends Omit<PeerLinksOptions, "onGoaway" | "onDown" | "onAbort" | "isKept" | "onUp" | "onLost"> {
+  extends Omit<PeerLinksOptions, "onGoaway" | "onDown" | "onAbort" | "isKept" | "onUp" | "onLost" | "isReverseOnly"> {
   readonly handOver?: HandOver;
   /** Called for each connection that a peer has lost with an earlier session. */
   readonly onAbort?: (request: OpenRequest, peerId: string) => void;
@@ -33,6 +33,8 @@ export class LinksByPeer {
   #peersById: ReadonlyMap<string, PegasusPeer> = new Map();
   /** The peers whose links were requested since the last idle check. */
   readonly #used = new Set<string>();
+  /** The certificates of the peers that a former worker could not dial. */
+  readonly #reverseOnly = new Set<string>();
   readonly #lost = new LostConnections();
   #cancelIdleCheck: (() => void) | undefined;
   #uplinks: readonly PegasusUplink[] | undefined;
@@ -60,6 +62,18 @@ export class LinksByPeer {
       ...(relayId === undefined ? {} : { relayId }),
       ...(path === undefined ? {} : { path }),
     }));
+  }
+
+  /** The certificates of the peers to which this worker has only reverse links. */
+  get reverseOnly(): string[] {
+    return [...this.#currentByPeer.values()].flatMap(({ peer, hasOnlyReverse }) =>
+      hasOnlyReverse ? peer.tlsFingerprint : [],
+    );
+  }
+
+  /** Waits for this peer's reverse links before it dials the peer. */
+  expectOffers(fingerprint: string): void {
+    this.#reverseOnly.add(fingerprint);
   }
 
   /** Keeps links to these peers, and closes all other links. */
@@ -117,6 +131,10 @@ export class LinksByPeer {
     const dialling = peer && this.#currentByPeer.get(peer.peerId);
     if (dialling === undefined || connection.kind === "line") {
       connection.close();
+      return;
+    }
+    if (this.#reverseOnly.has(fingerprint)) {
+      dialling.offer(connection);
       return;
     }
     // The dial only gets a head start, because a peer behind NAT never answers it.
@@ -194,6 +212,7 @@ export class LinksByPeer {
       {
         ...options,
         isKept: this.#peersById.size <= KEPT_PEERS,
+        isReverseOnly: this.#reverseOnly.has(peer.tlsFingerprint),
         onUp: (mux) => this.#lost.report(peer.tlsFingerprint, mux),
         onLost: (requests) => this.addLost(peer, requests),
         onAbort: (request) => onAbort?.(request, peer.peerId),

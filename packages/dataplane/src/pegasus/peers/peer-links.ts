@@ -51,6 +51,8 @@ export interface PeerLinksOptions {
   readonly memory: MemoryBudget;
   /** Whether the links stay open while they are idle. */
   readonly isKept?: boolean;
+  /** Whether a former worker could not dial the peer. */
+  readonly isReverseOnly?: boolean;
   /** Called when the peer's data plane is being replaced and asks for a new session. */
   readonly onGoaway?: () => void;
   /** Returns one attempt to reach the peer over each relay. */
@@ -182,6 +184,11 @@ export class PeerLinks {
   /** The state of the session for {@link ExitWatch}. Undefined while the first channel has no link. */
   get session(): Pick<Session, "receivedAt" | "roundTripMs" | "lostServiceIds" | "mux"> | undefined {
     return this.#session.isUp ? this.#session : undefined;
+  }
+
+  /** Whether the peer has dialled all links, and no address of the peer has answered. */
+  get hasOnlyReverse(): boolean {
+    return this.openCount > 0 && this.#address === undefined && this.relayId === undefined;
   }
 
   /** Whether no flow needs the links, and this host can open them again by itself. */
@@ -340,7 +347,7 @@ export class PeerLinks {
       const receive = session.join(at, link, reply.received);
       this.#slots[at] = { state: "up", link, socket, isOutdated: false };
       this.#address = socket.address ?? this.#address;
-      if (!this.#hasJoined && this.#address === undefined)
+      if (!this.#hasJoined && this.#address === undefined && this.#options.isReverseOnly !== true)
         confirmAddress(this.#peer, link.remoteAddress, this.#options.network, (address) => {
           this.#address ??= address;
         });
@@ -380,7 +387,11 @@ export class PeerLinks {
   /** Dials the missing links. Only the first link is dialled until the peer has answered. */
   #dialMissing(): void {
     for (const [at, uplink] of this.#uplinkBySlot.slice(0, this.#hasJoined ? undefined : 1).entries())
-      if (uplink !== undefined && !this.#isClosed && this.#slots[at]?.state === "unused") this.#dial(at);
+      if (uplink !== undefined && !this.#isClosed && this.#slots[at]?.state === "unused") {
+        const awaitsOffer = this.#options.isReverseOnly === true && this.#address === undefined && this.reserve.isEmpty;
+        if (awaitsOffer) this.#sleepFor(at, TIMERS.reverseAwaitedMs);
+        else this.#dial(at);
+      }
   }
 
   #sleep(at: number, error: string, refusedAt: readonly string[] = []): void {

@@ -73,7 +73,10 @@ const exitReportSchema = z.object({
 });
 
 const alertSchema = z.discriminatedUnion("cause", [
-  z.object({ fingerprint: text, cause: z.enum(["link_failed", "link_wanted", "path_doubted", "worker_died"]) }),
+  z.object({
+    fingerprint: text,
+    cause: z.enum(["link_failed", "link_wanted", "path_doubted", "worker_died", "reverse_only"]),
+  }),
   z.object({ fingerprint: text, cause: z.literal("session_opened"), worker: count }),
   z.object({
     fingerprint: text,
