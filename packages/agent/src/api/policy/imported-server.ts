@@ -60,10 +60,17 @@ function store(peer: LocalPeer, imported_server: LocalMetadata["imported_server"
   peer.dataplane.changed();
 }
 
+const DNS_PORT = 53;
+
 /** Throws Refusal if the data plane cannot serve an imported server's clients. */
 async function isPortTaken(call: Pick<Call<"putImportedServer">, "context">, port: number): Promise<boolean> {
   const devices = await askDataplane(call, (dataplane) => dataplane.devices({}));
   if (devices.missing !== undefined) throw new Refusal("CONFLICT", devices.missing);
+  if (port === DNS_PORT)
+    throw new Refusal(
+      "CONFLICT",
+      "UDP port 53 is the port of this gateway's DNS resolver: write another ListenPort into the file, and let the host's firewall redirect port 53 of the uplink to it",
+    );
   const { tunnel } = await askDataplane(call, (dataplane) => dataplane.identity());
   if (tunnel.port === port)
     throw new Refusal(

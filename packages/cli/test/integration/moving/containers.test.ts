@@ -54,6 +54,15 @@ test.each([
   ["192.168.9.2 10.2.0.9 tcp/22", /^1 not allowed: 192\.168\.9\.2 is in no network/],
 ])("access check %s", async (words, verdict) => expect(await check(words)).toMatch(verdict));
 
+test("a container calls an imported client from the old server's address", async () => {
+  const { client, founder } = office;
+  const peer_ids = (await client.listPeers()).peers.filter(({ name }) => name === "peer-0").map(({ id }) => id);
+  await client.putNetwork("old-server", { cidr: "10.8.0.1/32", peer_ids, own_address: true, own_prefix_length: 24 });
+  await founder.ok("devices add imported --peer peer-0 --address 10.8.0.2");
+  await founder.ok("access allow --name old --from hq,old-server --to imported");
+  await expect.poll(() => check("172.17.0.2 imported tcp/22"), PATIENT).toMatch(/^0 allowed .* from 10\.8\.0\.1;/);
+});
+
 test("--peer chooses among the gateways that have the container's subnet", async () => {
   await expect
     .poll(() => check("10.88.0.2 10.2.0.9 tcp/22 --peer peer-2"), PATIENT)

@@ -58,6 +58,7 @@ test("a refusal and a dry run change nothing", async () => {
     [SERVER.replace("10.21.0.0/24", "224.0.0.0/4"), "224.0.0.0/4 behind hq-2: Arctic carries no multicast"],
   ] as const)
     expect(await imported(text, "--dry-run")).toEqual({ isDone: true, said: expect.stringContaining(said) });
+  expect(await imported(SERVER.replace("51820", "53"))).toEqual(refusal("the port of this gateway's DNS resolver"));
   dataplane.deviceReport = { ...deviceReport, is_port_taken: true };
   expect(await imported(SERVER)).toEqual(refusal("UDP port 51820"));
   expect(await imported(SERVER, "--dry-run")).toEqual({

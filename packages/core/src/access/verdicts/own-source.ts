@@ -1,8 +1,9 @@
 /** Finds the address from which a gateway's own programs and its containers reach other sites. Pure. */
 
-import { formatAddress, type IpAddress, isInCidr } from "../../encoding/cidr.ts";
+import { formatAddress, type IpAddress, isInCidr, networkOf } from "../../encoding/cidr.ts";
 import type { PeerId } from "../../identity/id.ts";
 import type { Traffic } from "../match.ts";
+import type { GatewayAddress } from "../sites.ts";
 import { gatewaysOfContainer } from "./containers.ts";
 import type { Topology } from "./topology.ts";
 
@@ -23,8 +24,14 @@ export function ownSourceOf(traffic: Traffic, topology: Topology): IpAddress {
   const [owner, namesake] = isContainer ? ofContainer : hostsWith(source, isInLan, topology);
   if (owner === undefined || namesake !== undefined) return source;
   if (to.peer_ids.includes(owner) && !(isContainer && to.device !== undefined)) return source;
+  // An imported client's file may route only the old server's subnet, so the server's address there comes first.
+  const isImportedServer = ({ network: { cidr, own_prefix_length } }: GatewayAddress): boolean => {
+    const subnet = own_prefix_length && networkOf(cidr.replace(/32$/, String(own_prefix_length)));
+    return to.peer_ids.includes(owner) && Boolean(subnet && isInCidr(subnet, traffic.destination));
+  };
   const own = access.gatewayAddresses
     .filter(({ host, network, cidr }) => host.peer_id === owner && !network.isInternet && cidr.family === source.family)
+    .toSorted((a, b) => Number(isImportedServer(b)) - Number(isImportedServer(a)))
     .map(({ cidr }) => ({ family: cidr.family, value: cidr.network }));
   const allowed = own.find((one) => access.check({ ...traffic, source: one }).rules.length > 0);
   return allowed ?? (isInLan ? undefined : own[0]) ?? source;
