@@ -1,7 +1,7 @@
 import { environmentOf } from "./host/environment.ts";
 import { EXIT, Failure, usageFailure } from "./host/failure.ts";
 import { withUsualNames } from "./oclif/topics.ts";
-import { say, sayVerbatim } from "./view/output.ts";
+import { say } from "./view/output.ts";
 
 /** Runs one command line. Data goes to stdout, everything else to stderr, the exit code to `process.exitCode`. */
 export async function arctic(argv: string[]): Promise<void> {
@@ -17,8 +17,7 @@ export async function arctic(argv: string[]): Promise<void> {
     const failure = failureFromError(error);
     // Search the raw arguments, because oclif may have failed to parse them.
     const isJson = /(^| )(--json|-j|-o ?json|--output[ =]json)( |$)/i.test(argv.join(" "));
-    if (isJson) sayVerbatim(failureJson(failure));
-    else say(failureText(failure));
+    say(isJson ? failureJson(failure) : failureText(failure));
     process.exitCode = failure.exitCode;
   }
 }

@@ -8,6 +8,32 @@
  * ```
  */
 
-export { type FactsOf, type Fault, type FaultCode, fault, faultKey, faultText, ownFaultText } from "./faults/fault.ts";
+export {
+  type FactsOf,
+  type Fault,
+  type FaultCode,
+  fault,
+  faultAdvice,
+  faultKey,
+  faultText,
+  ownFaultText,
+} from "./faults/fault.ts";
 export type { ChainFacts } from "./faults/firewall.ts";
 export { type Capability, type MissingWireguard, type ModuleEffect, WITHOUT_CAPABILITY } from "./faults/host.ts";
+export {
+  type Advice,
+  advice,
+  adviceFrom,
+  adviceIn,
+  adviceText,
+  arctic,
+  atHost,
+  commandText,
+  onRouter,
+  type Remedy,
+  remedyLines,
+  remedySteps,
+  reworded,
+  type Words,
+  wordsOf,
+} from "./faults/remedy.ts";

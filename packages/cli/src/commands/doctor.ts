@@ -1,13 +1,14 @@
 import type { Device, Network } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
 import { type ClusterProblem, onlyBareAddress, problemsOf, shortNames } from "@arctic/controlplane";
+import { commandText } from "@arctic/core/faults";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
 import { EXIT } from "../host/failure.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { NEW_FILE_ADVICE, namesText } from "../session/file-watch.ts";
 import type { Color, Paint } from "../view/color.ts";
-import { say } from "../view/output.ts";
+import { findingText, say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 
 export default class Doctor extends ClusterCommand {
@@ -38,7 +39,7 @@ export default class Doctor extends ClusterCommand {
     if (hub !== undefined)
       say(
         oneLine(
-          `Note: the other members can dial only ${hub.name}, which has no DNS name, so they would lose contact if its address changed. To give it one: arctic peers update ${hub.name} --address NAME:8080`,
+          `Note: the other members can dial only ${hub.name}, which has no DNS name, so they would lose contact if its address changed. To give it one: ${commandText(["arctic", "peers", "update", hub.name])} --address NAME:8080`,
         ),
       );
     const routed = cluster.networks?.filter(dependsOnRouter).map(({ name }) => name) ?? [];
@@ -72,6 +73,6 @@ const COLORS: Readonly<Record<ClusterProblem["severity"], Color | undefined>> = 
 function doctorText(peers: number, diagnoses: readonly ClusterProblem[], paint: Paint): string {
   if (diagnoses.length === 0) return `${countText(peers, "peer")} checked. Nothing is wrong.`;
   return diagnoses
-    .map(({ severity, text }) => `${paint(COLORS[severity], severity.padEnd(7))}  ${oneLine(text)}`)
+    .map((one) => `${paint(COLORS[one.severity], one.severity.padEnd(7))}  ${findingText(one, 9)}`)
     .join("\n");
 }

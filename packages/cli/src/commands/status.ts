@@ -10,7 +10,7 @@ import { DEFAULT_ROOT_KEY_PATH } from "../license/root-key.ts";
 import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { savePeers } from "../session/update-config.ts";
 import { colorOfState, type Paint } from "../view/color.ts";
-import { say } from "../view/output.ts";
+import { findingText, say } from "../view/output.ts";
 import { millisText } from "../view/status.ts";
 import { type Column, oneLine, table } from "../view/table.ts";
 
@@ -71,7 +71,7 @@ function overviewText(
   const verdict = problems.length === 0 ? "No problems" : countText(problems.length, "problem");
   const lines = problems
     .slice(0, maxRows)
-    .map(({ severity, text }) => `\n${paint(severity === "failing" ? "red" : "yellow", severity)}  ${oneLine(text)}`);
+    .map((one) => `\n${paint(one.severity === "failing" ? "red" : "yellow", one.severity)}  ${findingText(one, 9)}`);
   return [
     oneLine(`${verdict}. ${counts}, as seen from ${seen_from}.`) +
       lines.join("") +

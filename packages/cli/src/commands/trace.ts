@@ -36,7 +36,7 @@ import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { isEnded, pickPeer, pickService, withName } from "../session/pick.ts";
 import { targetOf } from "../session/target.ts";
 import type { Paint } from "../view/color.ts";
-import { say } from "../view/output.ts";
+import { findingText, say } from "../view/output.ts";
 
 export default class Trace extends ClusterCommand {
   static override summary = "Test a connection hop by hop, and show where it fails.";
@@ -209,7 +209,8 @@ function traceText(traced: Traced, paint: Paint): string {
   return [
     `${source ?? "a client"} → ${to}, over ${entry}`,
     ...stepsOf(traced).map(
-      ({ status, title, text }) => `  ${paint(COLORS[status], MARKS[status])} ${title.padEnd(11)}  ${text}`,
+      (step) =>
+        `  ${paint(COLORS[step.status], MARKS[step.status])} ${step.title.padEnd(11)}  ${findingText(step, 17)}`,
     ),
   ].join("\n");
 }

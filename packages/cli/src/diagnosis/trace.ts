@@ -3,6 +3,7 @@ import type { Client, Device, Network, Peer, Trace, TraceRequest } from "@arctic
 import { hostIn } from "@arctic/controlplane";
 import { formatPorts, hasPorts, PROTOCOLS, parsePorts, readAddressOrName, readPorts } from "@arctic/core/access";
 import { parseCidr } from "@arctic/core/cidr";
+import { wordsOf } from "@arctic/core/faults";
 import { usageFailure, valueFrom } from "../host/failure.ts";
 import { isEnded, withName } from "../session/pick.ts";
 
@@ -141,7 +142,7 @@ export async function withNetworksVerdict(
   const verdict = await client
     .checkAccess({ ...ends, port: protocol === "icmp" ? protocol : `${protocol}/${port ?? 1}` })
     .catch(() => undefined);
-  return verdict?.is_allowed === false ? [{ ...first, text: verdict.reason }] : trace.hops;
+  return verdict?.is_allowed === false ? [{ ...first, ...wordsOf(verdict.reason) }] : trace.hops;
 }
 
 /** A sample address may belong to no host, so its silence is not a failure. */
@@ -149,7 +150,7 @@ export function withUntestedServer(hops: Trace["hops"], network: string | undefi
   const text = `not tested: ${network} is a network. To test a server in it, give the server's address or name`;
   return hops.map((hop) =>
     network !== undefined && hop.name === "destination" && hop.status === "failing"
-      ? { ...hop, status: "unknown", text }
+      ? { name: hop.name, status: "unknown", text }
       : hop,
   );
 }

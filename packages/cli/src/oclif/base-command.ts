@@ -5,7 +5,6 @@ import { stringify } from "yaml";
 import type { Preferences } from "../config/config.ts";
 import { configPathOf, readConfig } from "../config/config-file.ts";
 import { type Paint, paintFor } from "../view/color.ts";
-import { laidOutFor } from "../view/output.ts";
 import { integerFlag, withPlainChoices } from "./read-flags.ts";
 
 const helpGroup = "GLOBAL";
@@ -87,7 +86,7 @@ export abstract class BaseCommand extends Command {
     const format = outputFormat(flags);
     if (format === "json") this.log(JSON.stringify(value, null, 2));
     else if (format === "yaml") this.log(stringify(value, { lineWidth: 0 }).trimEnd());
-    else this.log(laidOutFor(process.stdout, asText(paintFor(process.stdout, preferencesOf(flags).color))));
+    else this.log(asText(paintFor(process.stdout, preferencesOf(flags).color)));
   }
 }
 

@@ -5,8 +5,7 @@ import type { KnownCluster } from "../config/config.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { type GlobalFlags, outputFormat } from "../oclif/base-command.ts";
 import type { SessionFlags } from "../session/session.ts";
-import { shellWord } from "../view/format.ts";
-import { say } from "../view/output.ts";
+import { instructionText, say } from "../view/output.ts";
 import { sharedTicketFrom, ticketFrom } from "./ticket.ts";
 
 /** Returns the client with which to create a ticket, whose holder must dial the issuer. Flags can choose the issuer. */
@@ -66,8 +65,12 @@ function requireKnown(
 
 /** Instructions for using the ticket. */
 export function joinInstructions({ ticket }: IssuedTicket, peerName?: string): string {
-  const naming = peerName === undefined ? "" : ` --name ${shellWord(peerName)}`;
-  return `To add a host, run there:  arctic join ${ticket}${naming}  (one host, valid for 1 hour)`;
+  const naming = peerName === undefined ? [] : ["--name", peerName];
+  return instructionText(
+    "To add a host, run there",
+    ["arctic", "join", ticket, ...naming],
+    "one host, valid for 1 hour",
+  );
 }
 
 /** Returns the cause and the remedy if a ticket has only private addresses. */

@@ -1,5 +1,6 @@
 /** Adds the LAN of a host that has just joined. A network needs an operator's signature, which a ticket cannot give. */
 import type { Client, ClusterStatus, PolicyChange } from "@arctic/client";
+import { commandText } from "@arctic/core/faults";
 import { addSite, type SiteFlags, siteChange } from "../access/changes.ts";
 import { adviseOnRouter } from "../access/router-routes.ts";
 import { endpointsOf } from "../config/config.ts";
@@ -8,7 +9,6 @@ import { configFailure, EXIT } from "../host/failure.ts";
 import { credentialsOf, openClient, pinned, trustOfCluster } from "../session/clients.ts";
 import type { LocalAgent } from "../session/local-agent.ts";
 import type { SessionFlags } from "../session/session.ts";
-import { shellWord } from "../view/format.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 
@@ -41,10 +41,10 @@ export async function addJoinedSite(
   if (operator && change) await preview(operator, change);
   const added = operator && (await addSite(operator, flags, peer_id, peerName));
   if (added !== undefined) return say(`${cidr} is the network ${added.name}.`);
-  const words = [peerName, ...settingsOf(flags)].map(shellWord).join(" ");
+  const command = commandText(["arctic", "networks", "add", cidr, "--peer", peerName, ...settingsOf(flags)]);
   say(
     oneLine(
-      `The host has joined, but only an operator can add its network. On the host where the ticket was made, run: arctic networks add ${cidr} --peer ${words}`,
+      `The host has joined, but only an operator can add its network. On the host where the ticket was made, run: ${command}`,
     ),
   );
   process.exitCode = EXIT.partial;

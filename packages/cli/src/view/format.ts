@@ -5,11 +5,6 @@ export function timeText(at: string): string {
   return at.replace(/\.\d+Z$/, "Z");
 }
 
-/** Quotes a text for a suggested command, if a shell would split or expand it. */
-export function shellWord(text: string): string {
-  return /^[\p{L}\d_.:/-]+$/u.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
-}
-
 export function yesNo(value: boolean): string {
   return value ? "yes" : "no";
 }

@@ -2,6 +2,7 @@ import { readAddressOrName } from "@arctic/core/access";
 import * as z from "zod";
 import { choice, instant, integer, nextCursor, peerId, readBy, serviceId } from "./common/fields.ts";
 import { base, type Operation } from "./common/operation.ts";
+import { adviceFields } from "./common/remedy.ts";
 import { createDashboardLinkSchema, dashboardLinkSchema } from "./credential.ts";
 import { deviceListQuery } from "./device.ts";
 import { checkSchema, faults } from "./health.ts";
@@ -157,6 +158,7 @@ const hopSchema = z.object({
   status: z.enum(["ok", "failing", "unknown"]),
   /** The finding and, after a failure, the remedy. */
   text: z.string(),
+  ...adviceFields,
 });
 export type Hop = z.infer<typeof hopSchema>;
 

@@ -3,7 +3,7 @@
 import { valueOfFailover } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
 import { type Device, type Failover, failoverOf } from "@arctic/core/access";
-import { faultText } from "@arctic/core/faults";
+import { commandText, faultText } from "@arctic/core/faults";
 import { Refusal } from "../base/refusal.ts";
 import { announcedKeysOf } from "../records/device-service.ts";
 import { cannotShare, isMember, servesWith } from "../records/failover-state.ts";
@@ -59,7 +59,7 @@ function checkNewGateway({ peer, joining }: ChangeScene, id: PeerId, others: rea
   const gateway = peer.nameOf(id) || id;
   throw new Refusal(
     "CONFLICT",
-    `${gateway} is in the failover ${other.name}, and a gateway has only one key for devices: arctic devices failover --remove ${gateway}`,
+    `${gateway} is in the failover ${other.name}, and a gateway has only one key for devices: ${commandText(["arctic", "devices", "failover", "--remove", gateway])}`,
   );
 }
 

@@ -5,6 +5,7 @@
 
 import { Access, contains, overlaps, type Site } from "@arctic/core/access";
 import { type Cidr, formatCidr } from "@arctic/core/cidr";
+import { commandText } from "@arctic/core/faults";
 import { without } from "@arctic/core/match";
 import {
   formsOf,
@@ -67,6 +68,6 @@ function refusalText(site: Site, dropped: Cidr, side: Side, { name }: ServiceTer
   const [direction, flag] = side === "source" ? ["from", "--source-cidr"] : ["to", "--dest-cidr"];
   return (
     `the service ${name} would open all ports ${direction} ${formatCidr(dropped)}, because the rules apply to those addresses only while they are in the network ${site.name}. ` +
-    `First limit the service's ${side}s (arctic routes update ${flag}), delete the service, or open its ports on purpose (arctic services update ${name} --no-follow-rules)`
+    `First limit the service's ${side}s (arctic routes update ${flag}), delete the service, or open its ports on purpose (${commandText(["arctic", "services", "update", name, "--no-follow-rules"])})`
   );
 }

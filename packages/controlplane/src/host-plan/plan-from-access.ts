@@ -22,6 +22,7 @@ import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
 import { partsOf } from "@arctic/core/internal";
 import type { PlanAccess, PlanService } from "@arctic/dataplane/internal/plan";
 import { forwardingRules } from "../names/forwarding.ts";
+import { addressBesideRouter, DEVICE_RANGE, routerDestinations } from "../plan/router-routes.ts";
 import { hostMatches } from "./host-matches.ts";
 import { networkLegs } from "./network-legs.ts";
 import { limitsOf } from "./service-matches.ts";
@@ -44,7 +45,7 @@ export function planFromAccess(
   self: PeerId,
   gateways: Gateways = () => UNREPORTED,
   domains: readonly ForwardedDomain[] = [],
-  { pingsGateways = false, gatewaysEverOf }: Partial<Pick<Policy, "pingsGateways" | "gatewaysEverOf">> = {},
+  { pingsGateways = false, gatewaysEverOf, devices = [], deviceRange }: Partial<Policy> = {},
 ): AccessPlan {
   // A network that has had a gateway keeps failing closed while it waits for a replacement.
   const isAwaited = (peer: PeerId) => gateways(peer).isAwaited === true;
@@ -55,9 +56,15 @@ export function planFromAccess(
     network.peer_ids.map((peer) => hostRoutesInto(network, peer, gateways)),
   );
   const forwarding = forwardingRules(access, domains, gateways);
-  const key = JSON.stringify([self, facts, forwarding, pingsGateways, pending.map(({ name }) => name)]);
+  const beside = access.networks.filter((one) => one.peer_ids.join() === self && addressBesideRouter(one, gateways));
+  const range = beside.length === 0 ? undefined : (deviceRange ?? usualRange(devices, []));
+  const names = [pending, beside].map((networks) => networks.map(({ name }) => name));
+  const key = JSON.stringify([self, facts, forwarding, pingsGateways, names, range]);
   const last = lastByAccess.get(access);
-  const plan = last?.key === key ? last.plan : derive(access, self, gateways, { forwarding, pending, pingsGateways });
+  const plan =
+    last?.key === key
+      ? last.plan
+      : derive(access, self, gateways, { forwarding, pending, pingsGateways, beside, range });
   lastByAccess.set(access, { key, plan });
   return plan;
 }
@@ -116,13 +123,17 @@ interface Circumstances {
   /** The networks whose gateways have never joined. Their traffic keeps the host's own routes. */
   readonly pending: readonly Site[];
   readonly pingsGateways: boolean;
+  /** The networks beside whose router this host stands, as their only gateway. */
+  readonly beside: readonly Site[];
+  /** The addresses of the cluster's devices. */
+  readonly range: string | undefined;
 }
 
 function derive(
   access: Access,
   self: PeerId,
   gateways: Gateways,
-  { forwarding, pending, pingsGateways }: Circumstances,
+  { forwarding, pending, pingsGateways, beside, range }: Circumstances,
 ): AccessPlan {
   const isOwn = ({ peer_ids }: Site) => peer_ids.includes(self);
   const own = access.networks.filter(isOwn);
@@ -166,6 +177,11 @@ function derive(
         cidr: lan.cidr,
         ...(lan.as && { as: lan.as }),
         ...(lan.peer_ids.length > 1 && { twin_addresses: twinAddresses(lan, self, gateways) }),
+        ...(beside.includes(lan) && {
+          router_routes: routerDestinations(lan.name, access).flatMap((one) =>
+            one === DEVICE_RANGE ? (range ?? []) : one,
+          ),
+        }),
       })),
       ...(assigned.length > 0 && { own_addresses: assigned }),
       ...(unmapped.size > 0 && { unmapped: [...unmapped] }),

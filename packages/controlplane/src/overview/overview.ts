@@ -5,7 +5,7 @@
 
 import type { Network, Overview, Peer, Report } from "@arctic/client/schema";
 import { isSuspended } from "@arctic/core/access";
-import { type ClusterView, problemsOf } from "../problems/cluster-problems.ts";
+import { type ClusterView, isNeverSeen, problemsOf } from "../problems/cluster-problems.ts";
 import { isAgent } from "../resources/configuration.ts";
 
 type Link = Report["links"][number];
@@ -82,6 +82,7 @@ export function pathText({ path, relay_id, udp_over_tcp }: Peer, peers: readonly
 
 function siteOf(peer: Peer, link: Link | undefined, peers: readonly Peer[]): Overview["sites"][number] {
   const { id, name } = peer;
+  if (isNeverSeen(peer)) return { id, name: id, state: "down", line: "none" };
   if (peer.is_unknown === true) return { id, name, state: "down", is_unknown: true, line: "none" };
   if (peer.is_down === true) return { id, name, state: "down", line: "none" };
   const line = peer.is_local ? "this host" : (pathText(peer, peers) ?? unlinkedText(peer, link));

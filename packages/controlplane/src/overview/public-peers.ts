@@ -7,9 +7,15 @@ import { isAgent } from "../resources/configuration.ts";
 
 /** Returns the only member with a public address, if it announces no name. */
 export function onlyBareAddress(peers: readonly Peer[]): Peer | undefined {
+  const hub = onlyPublicPeer(peers);
+  return hub?.addresses.map(hostOf).every(parseAnyAddress) ? hub : undefined;
+}
+
+/** Returns the member on which all others depend, because no other member has a public address. */
+export function onlyPublicPeer(peers: readonly Peer[]): Peer | undefined {
   const agents = peers.filter(isAgent);
   const [hub, second] = agents.filter(isPublic);
-  return hub && !second && agents.length > 1 && hub.addresses.map(hostOf).every(parseAnyAddress) ? hub : undefined;
+  return !second && agents.length > 1 ? hub : undefined;
 }
 
 /** Returns a public relay, if the answering peer is behind NAT. */

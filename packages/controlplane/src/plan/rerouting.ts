@@ -5,10 +5,10 @@ import type { PeerId } from "@arctic/core";
 import type { Access, Gateway, Gateways, ResolvedRule, Site } from "@arctic/core/access";
 import { contains, gatewaySelector, isCarried, isOwnAddress, overlaps } from "@arctic/core/access";
 import { formatAddress, parseCidr } from "@arctic/core/cidr";
-import { NOT_PUBLIC, ownAddressesIn } from "@arctic/core/internal";
+import { ownAddressesIn } from "@arctic/core/internal";
 import { dnsNameOf } from "../names/selectors.ts";
 import { shortNames } from "./effect-text.ts";
-import { routerNotes } from "./router-routes.ts";
+import { addressBesideRouter, isPrivate, routerNotes } from "./router-routes.ts";
 
 type Rerouted = NonNullable<ChangeEffects["rerouted"]>[number];
 type Route = NonNullable<Gateway["routes"]>[number];
@@ -127,7 +127,7 @@ function takenRoute(takeover: Takeover, access: Access, gateways: Gateways): Rer
   const text =
     rules.length > 0
       ? `${taken}, and then carries only what these rules allow: ${shortNames(rules.map(({ name }) => name))}`
-      : `${taken}, and no rule replaces that route, so its traffic stops. To keep it: ${allowing(peer, network.name, access)}`;
+      : `${taken}, and no rule replaces that route, so its traffic stops. To keep it: ${allowing([peer], network.name, access)}`;
   return { gateway, is_cut: true, text };
 }
 
@@ -152,24 +152,28 @@ function lostLogins(network: Site, takeovers: readonly Takeover[], access: Acces
       return [];
     const opensIt = ({ opens }: ResolvedRule) =>
       exit_policy?.hostRules && opens?.some(({ host }) => host.peer_id === id);
+    const isPrivateLan = isPrivate(parseCidr(network.cidr) ?? network.addresses);
+    // Other sites reach a private address behind NAT only through a VPN on the routers, which no gateway can see.
+    const needsVpn = gateway.isBehindNat && isPrivateLan && takeovers.every(({ route }) => route === undefined);
+    const isRouter = (peer: PeerId) =>
+      lansOf(peer, access).some((lan) => !isOwnAddress(lan) && addressBesideRouter(lan, gateways) === undefined);
     const cut = [...new Set(takeovers.map(({ peer }) => peer))].filter(
-      (peer) => !gateways(peer).isAwaited && !rulesFrom(peer, access).some(opensIt),
+      (peer) => !gateways(peer).isAwaited && (!needsVpn || isRouter(peer)) && !rulesFrom(peer, access).some(opensIt),
     );
-    if (cut[0] === undefined) return [];
+    if (cut.length === 0) return [];
     const name = isAwaited ? network.name : gateway.name;
     const own = isAwaited
       ? `the gateway's own address in ${name}, when it joins`
       : `the gateway ${name} at ${addresses.join(", ")}`;
     const sites = shortNames(cut.map((peer) => gateways(peer).name));
-    const remedy = `${allowing(cut[0], gatewaySelector(dnsNameOf(name)), access)} --ports ssh`;
-    // Other sites reach a private address behind NAT only through a VPN on the routers, which no gateway can see.
-    if (gateway.isBehindNat && isPrivate(network) && takeovers.every(({ route }) => route === undefined))
+    const remedy = `${allowing(cut, gatewaySelector(dnsNameOf(name)), access)} --ports ssh`;
+    if (needsVpn)
       return {
         gateway: name,
         is_cut: false,
         text: `if another VPN carries logins from ${sites} to ${own}, keep them with a rule (${remedy})`,
       };
-    const isPublicHost = !isPrivate(network) && network.addresses.prefix === 32;
+    const isPublicHost = !isPrivateLan && network.addresses.prefix === 32;
     const other = isPublicHost
       ? `. Or leave that address outside the tunnel: arctic networks add --peer ${dnsNameOf(name)} --own-address`
       : "";
@@ -179,11 +183,6 @@ function lostLogins(network: Site, takeovers: readonly Takeover[], access: Acces
       text: `this ends any access from ${sites} to ${own}. To keep logins: ${remedy}${other}`,
     };
   });
-}
-
-function isPrivate({ cidr }: Site): boolean {
-  const real = parseCidr(cidr);
-  return NOT_PUBLIC.flatMap((text) => parseCidr(text) ?? []).some((range) => real && contains(range, real));
 }
 
 function rulesFrom(peer: PeerId, { rules }: Access): ResolvedRule[] {
@@ -197,8 +196,8 @@ function lansOf(peer: PeerId, { networks }: Access): Site[] {
   );
 }
 
-function allowing(peer: PeerId, to: string, access: Access): string {
-  const from = lansOf(peer, access).map(({ name }) => name);
+function allowing(peers: readonly PeerId[], to: string, access: Access): string {
+  const from = [...new Set(peers.flatMap((peer) => lansOf(peer, access)).map(({ name }) => name))];
   return `arctic access allow --from ${from.join() || "NETWORK"} --to ${to}`;
 }
 

@@ -2,7 +2,15 @@
  * Every problem that Arctic reports: its severity, and how its message names the subject. The sentences are in
  * `@arctic/core/faults`. docs/tasks/troubleshooting.md lists the same codes.
  */
-import { type Fault, type FaultCode, faultText } from "@arctic/core/faults";
+import {
+  type Advice,
+  adviceText,
+  atHost,
+  commandText,
+  type Fault,
+  type FaultCode,
+  faultAdvice,
+} from "@arctic/core/faults";
 
 /** `failing`: some traffic or some change does not work. `note`: nothing has to be done now. */
 export type Severity = "failing" | "warning" | "note";
@@ -12,7 +20,9 @@ type Facts = Readonly<Record<string, string | undefined>>;
 
 export interface Entry {
   readonly severity: Severity;
-  /** One sentence that names the subject. */
+  /** A sentence that names the subject, with the commands that cure the problem. */
+  readonly advice: (facts: Facts) => Advice;
+  /** The same as one line. */
   readonly text: (facts: Facts) => string;
   /** True if the problem stops the host's traffic, and so explains the faults of every path to that host. */
   readonly stopsHost?: true;
@@ -45,12 +55,13 @@ const ofDevice: Naming = (facts, sentence) => `the device ${ofHost(facts, senten
 const ofRule: Naming = ({ name }, sentence) => `the rule ${name}: ${sentence}`;
 const ofServer: Naming = (facts, sentence) => `the server ${ofHost(facts, sentence)}`;
 const ofDomain: Naming = (facts, sentence) => `the domain ${ofHost(facts, sentence)}`;
-const ofWebhook: Naming = (facts, sentence) => {
-  const peer = /^[\w.-]+$/.test(facts.name ?? "") ? facts.name : facts.id;
-  return `${ofHost(facts, sentence)}. Check webhook_url there, then run arctic notifications test --peer ${peer}`;
-};
+const ofWebhook: Naming = (facts, sentence) =>
+  `${ofHost(facts, sentence)}. Check webhook_url there, then run ${commandText(["arctic", "notifications", "test", "--peer", facts.name ?? ""])}`;
 /** `hub` is the only site to which this site has had a link. This site hears from the others through the hub. */
-const ofCutOff: Naming = ({ hub }, sentence) => `this site is cut off${hub ? `, or ${hub} is down` : ""}: ${sentence}`;
+const ofCutOff: Naming = ({ hub }, sentence) =>
+  hub
+    ? `this site is cut off, or ${hub} is down: ${sentence}. If ${hub} has a new address, run arctic peers dial NEW-ADDRESS here`
+    : `this site is cut off: ${sentence}`;
 /** `observer` is present if the cluster has no third site that could confirm the failure. */
 const ofPeerDown: Naming = ({ observer }, sentence) =>
   observer ? `${sentence}. With only two sites, ${observer} may be cut off instead` : sentence;
@@ -67,6 +78,7 @@ const ROWS = {
   // Hosts
   site_cut_off: failing(ofCutOff),
   peer_down: failing(ofPeerDown, STOPS_HOST),
+  peer_never_seen: warning(alone, STOPS_HOST),
   agent_down: warning(alone),
   peer_silent: failing(ofHost),
   peer_not_asked: note(ofHost),
@@ -98,6 +110,8 @@ const ROWS = {
   reverse_loop: warning(ofHost),
   routing_loop: failing(ofHost),
   replies_lost: warning(ofHost),
+  router_route_missing: warning(ofHost),
+  network_unanswered: warning(ofHost),
   table_nearly_full: failing(ofHost),
   client_over_share: warning(ofHost),
   module_missing: failing(ofHost),
@@ -171,9 +185,10 @@ export const entryOf = (code: string): Entry =>
 
 function entryFor(code: ProblemKind): Entry {
   const { naming, ...entry } = ROWS[code];
-  const text = (facts: Facts) => {
+  const advice = (facts: Facts): Advice => {
     const present = Object.entries(facts).filter(([, value]) => value !== undefined);
-    return naming(facts, faultText({ code, facts: Object.fromEntries(present) as Fault["facts"] }));
+    const found = faultAdvice({ code, facts: Object.fromEntries(present) as Fault["facts"] });
+    return { ...atHost(found, facts.name ?? ""), summary: naming(facts, found.summary) };
   };
-  return { ...entry, text };
+  return { ...entry, advice, text: (facts) => adviceText(advice(facts)) };
 }

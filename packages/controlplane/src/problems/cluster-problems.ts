@@ -12,6 +12,7 @@ import type {
   Service,
 } from "@arctic/client/schema";
 import { type Fault, fault, faultKey } from "@arctic/core/faults";
+import { onlyPublicPeer } from "../overview/public-peers.ts";
 import { withDetail } from "../records/fault-detail.ts";
 import { entryOf } from "./catalog.ts";
 import {
@@ -75,15 +76,22 @@ const ofService = ({ id, name }: Service) => ({ type: "service", id, name }) as 
 const withFacts = (found: Fault, more: Fault["facts"]): Fault => ({ ...found, facts: { ...found.facts, ...more } });
 const counted = (count: number, noun: string) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? "" : "s"}`);
 
+/** A host is admitted when it redeems its ticket. The record with its name arrives only over its first link. */
+export const isNeverSeen = ({ is_local, name, last_seen_at, state }: Peer): boolean =>
+  !is_local && name === "" && last_seen_at === undefined && state !== "connected";
+
 function peersDown({ peers, networks, services }: ClusterView): ProblemWithCauses[] {
   const self = peers.find(({ is_local }) => is_local);
-  const down = peers.filter(({ is_down, is_unknown }) => is_down === true && is_unknown !== true);
+  const down = peers.filter((peer) => (peer.is_down === true && peer.is_unknown !== true) || isNeverSeen(peer));
   const ids = new Set<string>(down.map(({ id }) => id));
   if (self?.is_cut_off) {
     const [hub, ...others] = peers.filter(({ is_unknown, last_seen_at }) => is_unknown && last_seen_at !== undefined);
     const facts: Fault["facts"] = hub !== undefined && others.length === 0 ? { hub: ofPeer(hub).name } : {};
+    const dialled = onlyPublicPeer(peers) === self ? ([...self.fixed_addresses, ...self.addresses][0] ?? "") : "";
     return [
-      problemOf(CLUSTER, withFacts(fault("site_cut_off"), facts), { explains: [CUT_OFF, ...[...ids].map(hostKey)] }),
+      problemOf(CLUSTER, withFacts(fault("site_cut_off", { dialled }), facts), {
+        explains: [CUT_OFF, ...[...ids].map(hostKey)],
+      }),
     ];
   }
   const observer: Fault["facts"] = self !== undefined && peers.length === 2 ? { observer: ofPeer(self).name } : {};
@@ -94,6 +102,8 @@ function peersDown({ peers, networks, services }: ClusterView): ProblemWithCause
       counted(services.filter((service) => endsOf(service).includes(peer.id)).length, "service"),
     ].flat();
     const subject = ofPeer(peer);
+    if (isNeverSeen(peer))
+      return problemOf(subject, fault("peer_never_seen", { id: peer.id }), { explains: [hostKey(peer.id)] });
     const { name } = subject;
     const facts = { name, seen: peer.last_seen_at?.replace(/\.\d+Z$/, "Z") ?? "", affects: affects.join(" and ") };
     const found = peer.is_agent_down ? fault("agent_down", { name }) : withFacts(fault("peer_down", facts), observer);

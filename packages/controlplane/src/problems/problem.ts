@@ -1,15 +1,15 @@
-import type { Fault } from "@arctic/core/faults";
+import { type Advice, adviceText, type Fault } from "@arctic/core/faults";
 import { entryOf, type Severity } from "./catalog.ts";
 
 /** A problem in a cluster. `status`, `doctor`, the dashboard and the metrics all show the same list of problems. */
-export interface ClusterProblem extends Fault {
+export interface ClusterProblem extends Fault, Advice {
   readonly severity: Severity;
   readonly subject: {
     readonly type: "cluster" | "peer" | "network" | "device" | "rule" | "service";
     readonly id: string;
     readonly name: string;
   };
-  /** A human-readable description. Programs read the code and the facts. */
+  /** The summary and the remedies, as one line. Programs read the code and the facts. */
   readonly text: string;
 }
 
@@ -35,9 +35,9 @@ export function problemOf(
   { code, facts }: Fault,
   { explains = [], explainedBy = [] }: Partial<Omit<ProblemWithCauses, "problem">> = {},
 ): ProblemWithCauses {
-  const { severity, text } = entryOf(code);
-  const words = text({ ...(entryOf(code) === entryOf("reported") && { detail: code }), ...facts, ...subject });
-  return { problem: { code, severity, subject, facts, text: words }, explains, explainedBy };
+  const { severity, advice } = entryOf(code);
+  const said = advice({ ...(entryOf(code) === entryOf("reported") && { detail: code }), ...facts, ...subject });
+  return { problem: { code, severity, subject, facts, ...said, text: adviceText(said) }, explains, explainedBy };
 }
 
 const SEVERITIES: readonly Severity[] = ["failing", "warning", "note"];

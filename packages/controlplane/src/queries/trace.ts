@@ -2,6 +2,7 @@ import type { Hop, NamedEnd, Network, Peer, Trace, TraceRequest } from "@arctic/
 import type { PeerId, ServiceId } from "@arctic/core";
 import type { Network as NetworkValue } from "@arctic/core/access";
 import { isInCidr, networkOf, parseAnyAddress } from "@arctic/core/cidr";
+import { reworded } from "@arctic/core/faults";
 
 /** The API calls that a trace needs. */
 interface Tracer {
@@ -60,7 +61,7 @@ export async function clientAddresses(
 
 /** Returns the rows that a trace is displayed as: the lookup, if there was one, and then the hops. */
 export function stepsOf({ lookup, hops }: Pick<Trace, "lookup" | "hops">): (Omit<Hop, "name"> & { title: string })[] {
-  const steps = hops.map((hop) => ({ title: hopTitle(hop), status: hop.status, text: hop.text }));
+  const steps = hops.map(({ name, ...hop }) => ({ title: hopTitle({ name }), ...hop }));
   return lookup === undefined ? steps : [{ title: "lookup", status: lookup.status, text: lookup.text }, ...steps];
 }
 
@@ -153,7 +154,7 @@ export function joinHops(entry: readonly Hop[], exit: readonly Hop[]): Hop[] {
     const near = entry.find((hop) => hop.name === name);
     const far = exit.find((hop) => hop.name === name);
     if (name === "destination" && isSilent && near?.status === "failing" && far !== undefined)
-      return [{ ...near, text: `the server did not answer. ${far.text}` }];
+      return [{ ...reworded(far, (found) => `the server did not answer. ${found}`), status: near.status }];
     const isThrough = entry.some((hop) => hop.name === "destination" && hop.status === "ok");
     const isUntested = far?.status === "unknown" && near?.status === "failing";
     const first = name === "exit" && !isThrough && !isUntested ? (far ?? near) : (near ?? far);

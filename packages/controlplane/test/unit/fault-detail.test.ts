@@ -4,9 +4,11 @@ import { describe, expect, it } from "vitest";
 import { FAULT_CODES } from "../../../dataplane/src/plan/contract/inspection.ts";
 import { MAX_REPORT_BYTES, stateReportOf } from "../../src/records/state-report.ts";
 
+const START = "to start the data plane: systemctl start arctic-dataplane";
+
 describe("a fault that leaves the agent", () => {
   it.each<[Fault, string | undefined]>([
-    [fault("dataplane_down", { cause: "socket_closed" }), "the control socket was closed"],
+    [fault("dataplane_down", { cause: "socket_closed" }), `the control socket was closed. On that host, ${START}`],
     [fault("storage_failed", { error: "disk full" }), "disk full"],
     [fault("peer_silent", { error: "timed out" }), "timed out"],
     [fault("uplink_down", { uplink: "lte0", state: "down", reason: "no carrier" }), "no carrier"],
@@ -14,7 +16,7 @@ describe("a fault that leaves the agent", () => {
     [fault("device_conflict", { cause: "name_of_network" }), "it has the name of a network: choose another name"],
     [
       fault("network_degraded", { cause: "socket_closed", gateway: "lyon" }),
-      "lyon cannot reach its data plane: the control socket was closed",
+      `lyon cannot reach its data plane: the control socket was closed. On lyon, ${START}`,
     ],
     [fault("peer_left"), undefined],
   ])("has its sentence in `detail`: %j", (found, detail) => {

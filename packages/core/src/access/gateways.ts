@@ -9,7 +9,7 @@ import {
   parseAnyAddress,
   parseCidr,
 } from "../encoding/cidr.ts";
-import { type FactsOf, type Fault, fault, faultText, knownFaultText } from "../faults/fault.ts";
+import { type FactsOf, type Fault, fault, faultText, knownAdvice } from "../faults/fault.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
 import { ignoresExceptions, isFollower, isOutdated } from "./level.ts";
@@ -139,7 +139,7 @@ function refusalsOf({ cidr }: Network, { name, faults }: Gateway): Fault[] {
 function refusalFrom(gateway: string, { cidr, reason, code = "", facts }: Gateway["faults"][number]): Fault {
   const cause = facts?.cause === undefined ? code : `${code}_${facts.cause}`;
   const typed = { code: "network_refused", facts: { ...facts, cause, gateway, cidr } };
-  if (facts !== undefined && knownFaultText(typed) !== undefined) return typed;
+  if (facts !== undefined && knownAdvice(typed) !== undefined) return typed;
   return fault("network_refused", { cause: "gateway_refuses", gateway, cidr, reason });
 }
 

@@ -2,13 +2,16 @@
 
 import { FIREWALL_FAULTS } from "./firewall.ts";
 import { framed } from "./frame.ts";
+import { advice, onItsHost } from "./remedy.ts";
 import type { Facts, FaultTable } from "./table.ts";
+
+const START_DATAPLANE = onItsHost("To start the data plane", "systemctl", "start", "arctic-dataplane");
 
 /** Why an agent has no connection to its data plane. */
 export const DATAPLANE_DOWN = {
   starting: () => "the agent has not reached arctic-dataplane yet",
-  socket_closed: () => "the control socket was closed",
-  unreachable: ({ error }: Facts<"error">) => error,
+  socket_closed: () => advice("the control socket was closed", START_DATAPLANE),
+  unreachable: ({ error }: Facts<"error">) => advice(error, START_DATAPLANE),
 };
 
 /** `status` is an HTTP status with its phrase, and `error` is the code of Node's error. */
@@ -30,7 +33,7 @@ const POST_FAILED = {
 };
 
 export const AGENT_FAULTS = {
-  no_dataplane: () => "it runs no data plane: start arctic-dataplane there",
+  no_dataplane: () => advice("it runs no data plane", START_DATAPLANE),
   dataplane_down: DATAPLANE_DOWN,
   /** `error` is the data plane's answer on the control socket. */
   plan_refused: ({ error }: Facts<"error">) => error,

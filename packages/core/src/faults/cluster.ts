@@ -1,13 +1,31 @@
 /** Faults that show in the gossiped state of a cluster: of its members, its license and its services. */
 
+import { advice, arctic } from "./remedy.ts";
 import type { Facts, FaultTable } from "./table.ts";
 
 export const CLUSTER_FAULTS = {
-  site_cut_off: () => "no other site answers, so check this site's uplink first",
+  /** `dialled` is this host's address or name if the other sites can dial no other member, and otherwise empty. */
+  site_cut_off: ({ dialled }: Facts<"dialled">) =>
+    dialled === ""
+      ? "no other site answers, so check this site's uplink first"
+      : `no other site has dialled in. They dial ${dialled}: check this host's uplink and ports, and that this address still leads here. If it has changed, correct the DNS name, or else run arctic peers dial NEW-ADDRESS as root at each site`,
   /** `seen` is empty if the peer was never seen, and `affects` is empty if nothing depends on the peer. */
   peer_down: ({ name, seen, affects }: Facts<"name" | "seen" | "affects">) =>
-    `${name} is down${seen && `, last seen ${seen}`}${affects && `. It affects ${affects}`}. If it is lost: arctic peers replace ${name}`,
-  agent_down: ({ name }: Facts<"name">) => `${name} carries traffic, but its agent is down: start arctic-agent there`,
+    advice(
+      `${name} is down${seen && `, last seen ${seen}`}${affects && `. It affects ${affects}`}`,
+      arctic("If it is lost", "peers", "replace", name),
+    ),
+  peer_never_seen: ({ id }: Facts<"id">) =>
+    advice(
+      `a host has begun to join as ${id}, but no member has ever reached it: repeat its arctic join`,
+      arctic("If it will not come", "peers", "delete", id),
+    ),
+  agent_down: ({ name }: Facts<"name">) =>
+    advice(`${name} carries traffic, but its agent is down`, {
+      purpose: "To start it",
+      host: name,
+      argv: ["systemctl", "start", "arctic-agent"],
+    }),
   peer_silent: ({ error }: Facts<"error">) => `it did not answer (${error}): see systemctl status arctic-agent there`,
   peer_not_asked: () =>
     "it was not queried: this host has no operator's secret. Run this command where arctic init ran",
@@ -26,14 +44,25 @@ export const CLUSTER_FAULTS = {
   peers_outdated: ({ peers }: Facts<"peers">) =>
     `Arctic on ${peers} is too old to enforce expiries and removals, so no traffic enters or leaves there: upgrade to 0.8 first`,
   approvals_off: () =>
-    "root on any member can create a service into every site. To list and approve the services that exist, and to require approvals from then on: arctic services approve --all",
+    advice(
+      "root on any member can create a service into every site",
+      arctic(
+        "To list and approve the services that exist, and to require approvals from then on",
+        "services",
+        "approve",
+        "--all",
+      ),
+    ),
   same_name: ({ count, what, shared }: Facts<"count" | "what" | "shared">) =>
     `${count} ${what} are named ${shared}, so commands need their ids`,
   edit_conflict: ({ title, kept, discarded, subject }: Facts<"title" | "kept" | "discarded" | "subject">) =>
-    `${title} had concurrent changes. Kept: ${kept}. Discarded: ${discarded}. Make the change again, or run arctic conflicts dismiss ${subject}`,
+    advice(
+      `${title} had concurrent changes. Kept: ${kept}. Discarded: ${discarded}`,
+      arctic("Make the change again, or accept this", "conflicts", "dismiss", subject),
+    ),
 
   service_unapproved: ({ name, id }: Facts<"name" | "id">) =>
-    `the service ${name} waits for an operator's approval: arctic services approve ${id}`,
+    advice(`the service ${name} waits for an operator's approval`, arctic("To approve it", "services", "approve", id)),
   service_shadowed: ({ name, route, other }: Facts<"name" | "route" | "other">) =>
     `the service ${name} gets no traffic for ${route}, because ${other} has the same route to the same peer: delete one`,
   /**

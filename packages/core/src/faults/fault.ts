@@ -9,6 +9,7 @@ import { NETWORK_FAULTS } from "./networks.ts";
 import { PATH_FAULTS } from "./paths.ts";
 import { POLICY_FAULTS } from "./policy.ts";
 import { REFUSAL_FAULTS } from "./refusals.ts";
+import { type Advice, adviceFrom, adviceText } from "./remedy.ts";
 import { RESOLVER_FAULTS } from "./resolver.ts";
 import { SERVICE_FAULTS } from "./services.ts";
 import { SIGN_IN_FAULTS } from "./sign-in.ts";
@@ -58,15 +59,20 @@ export function fault(code: string, facts: Facts = {}): Fault {
 }
 
 /**
- * Returns a fault's sentence. A fault from another release may have an unknown code or cause, or lack a fact. The result
- * is then the fact `detail`, which holds that release's sentence, or else the code.
+ * Returns a fault's sentence and its remedies. A fault from another release may have an unknown code or cause, or lack a
+ * fact. The sentence is then the fact `detail`, which holds that release's text, or else the code.
  */
-export function faultText(found: Fault): string {
-  return knownFaultText(found) ?? found.facts.detail ?? found.code;
+export function faultAdvice(found: Fault): Advice {
+  return adviceFrom(knownAdvice(found) ?? found.facts.detail ?? found.code);
 }
 
-/** Returns a fault's sentence, or undefined if the code or the cause is unknown, or if a fact is missing. */
-export function knownFaultText({ code, facts }: Fault): string | undefined {
+/** Returns {@link faultAdvice} as one line. */
+export function faultText(found: Fault): string {
+  return adviceText(faultAdvice(found));
+}
+
+/** Returns undefined if the code or the cause is unknown, or if a fact is missing. */
+export function knownAdvice({ code, facts }: Fault): string | Advice | undefined {
   const sentence = sentenceOf(code, facts);
   return sentence && write(sentence, facts);
 }
@@ -76,7 +82,7 @@ export function knownFaultText({ code, facts }: Fault): string | undefined {
  * created.
  */
 export function ownFaultText({ code, facts }: Fault<FaultCode>): string {
-  return sentenceOf(code, facts)?.(facts as never) ?? facts.detail ?? code;
+  return adviceText(adviceFrom(sentenceOf(code, facts)?.(facts as never) ?? facts.detail ?? code));
 }
 
 function sentenceOf(code: string, facts: Facts): Sentence | undefined {
@@ -85,7 +91,7 @@ function sentenceOf(code: string, facts: Facts): Sentence | undefined {
 }
 
 /** Returns undefined if the sentence reads a fact that is missing. */
-function write(sentence: Sentence, facts: Facts): string | undefined {
+function write(sentence: Sentence, facts: Facts): string | Advice | undefined {
   let isComplete = true;
   // The names of a sentence's facts exist only in its type, so watch which names it reads.
   const watched = new Proxy(facts, {

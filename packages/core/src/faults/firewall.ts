@@ -1,5 +1,6 @@
 /** Conflicts with the firewalls of other programs. */
 
+import { type Advice, advice, onItsHost } from "./remedy.ts";
 import type { Facts, FaultTable } from "./table.ts";
 
 /** Identifies a firewall's chain. `tool` is the program that lists the chain. */
@@ -11,8 +12,16 @@ type DropFacts<Name extends string> = ChainFacts & Facts<"command" | Name>;
 const chainText = ({ tool, family, table, chain }: ChainFacts): string =>
   `the firewall's chain ${chain} of table ${family} ${table}${tool === "nft" ? "" : `, which ${tool} lists,`}`;
 
-const drops = (facts: DropFacts<never>, packets: string): string =>
-  `${chainText(facts)} drops ${packets}; if they should pass, add this rule to that firewall's own configuration, so that it stays: ${facts.command}`;
+const drops = (facts: DropFacts<never>, packets: string): Advice =>
+  advice(
+    `${chainText(facts)} drops ${packets}`,
+    onItsHost(
+      "If they should pass, add this rule to that firewall's own configuration, so that it stays",
+      "sh",
+      "-c",
+      facts.command,
+    ),
+  );
 
 /** An empty interface name stands for the host itself. */
 const direction = ({ in_link, out_link }: Facts<"in_link" | "out_link">): string =>
@@ -26,6 +35,8 @@ export const FIREWALL_FAULTS = {
         facts,
         `the packets of ${facts.service} from ${facts.in_links.replaceAll(" ", " and ")} to ${facts.destination}`,
       ),
+    rules: (facts: DropFacts<"in_link" | "out_link">) =>
+      drops(facts, `the packets that rules allow ${direction(facts)}`),
     traced_flow: (facts: DropFacts<"in_link" | "out_link">) => drops(facts, `its packets ${direction(facts)}`),
   },
   firewall_not_tested: (facts: ChainFacts & Facts<"in_link" | "out_link">) =>

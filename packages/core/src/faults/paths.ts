@@ -1,6 +1,7 @@
 /** Faults of the paths between hosts, and of the uplinks that those paths use. */
 
 import { objectMissing } from "./host.ts";
+import { advice, arctic } from "./remedy.ts";
 import type { Facts, FaultTable } from "./table.ts";
 
 const LOOP_ADVICE =
@@ -11,7 +12,10 @@ export const PATH_FAULTS = {
     no_answer: ({ peer_name }: Facts<"peer_name">) => `no link to ${peer_name}: no answer yet`,
     dial_failed: ({ peer_name, error }: Facts<"peer_name" | "error">) => `no link to ${peer_name}: ${error}`,
     relay_needed: ({ peer_name, relay }: Facts<"peer_name" | "relay">) =>
-      `no direct path to ${peer_name}, although other members reach it. If both hosts are behind NAT, they need a relay: arctic peers update ${relay} --relay. Otherwise, open the ports between them`,
+      advice(
+        `no direct path to ${peer_name}, although other members reach it: open the ports between the two hosts`,
+        arctic("If both are behind NAT, they need a relay", "peers", "update", relay, "--relay"),
+      ),
   },
   no_tunnel: {
     object_missing: objectMissing,
@@ -30,7 +34,10 @@ export const PATH_FAULTS = {
       `service ${service}: routing loop: at ${at}, a connection to ${destination} went to ${peer_name} and came back. ${LOOP_ADVICE}`,
   },
   replies_lost: ({ machine, router, network }: Facts<"machine" | "router" | "network">) =>
-    `no reply from ${network} has returned, although ${machine} is up and received requests from other sites. Unless its own firewall drops them, its replies get lost at the router ${router}. To bypass the router: arctic networks update ${network} --masquerade`,
+    advice(
+      `no reply from ${network} has returned, although ${machine} is up and received requests from other sites. Unless its own firewall drops them, its replies get lost at the router ${router}`,
+      arctic("To bypass the router", "networks", "update", network, "--masquerade"),
+    ),
   uplink_unusable: {
     absent: () => "this host has no such interface; it is used when it appears",
     disabled: ({ link }: Facts<"link">) => `the interface is administratively down: ip link set ${link} up`,

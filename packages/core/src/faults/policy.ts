@@ -3,6 +3,7 @@
 import { DATAPLANE_DOWN } from "./agent.ts";
 import { framed } from "./frame.ts";
 import { NETWORK_FAULTS } from "./networks.ts";
+import { advice, arctic } from "./remedy.ts";
 import type { Facts, FaultTable } from "./table.ts";
 
 /** The gateway's name, or its id if the name is unknown. */
@@ -53,6 +54,7 @@ const GATEWAY_UNUSABLE = {
 const REPORTED_BY_GATEWAY = {
   no_route_lost: NETWORK_FAULTS.no_route.lost,
   no_route_absent: NETWORK_FAULTS.no_route.absent,
+  no_route_unanswered: NETWORK_FAULTS.no_route.unanswered,
   no_namespace: NETWORK_FAULTS.no_namespace,
   link_down_no_carrier: NETWORK_FAULTS.link_down.no_carrier,
   link_down_disabled: NETWORK_FAULTS.link_down.disabled,
@@ -62,13 +64,15 @@ const REPORTED_BY_GATEWAY = {
 const refuses = ({ gateway, cidr }: Gateway & Facts<"cidr">, why: string): string =>
   `the gateway ${gateway} refuses ${cidr}: ${why}`;
 
+const gatewayIn = ({ gateway }: Gateway): string => gateway;
+
 /** Why a gateway does not carry one network. */
 const GATEWAY_REFUSES = {
-  ...framed(REPORTED_BY_GATEWAY, refuses),
+  ...framed(REPORTED_BY_GATEWAY, refuses, gatewayIn),
   /** The gateway's report has no facts that this release can read, so `reason` is the gateway's own sentence. */
   gateway_refuses: (facts: Gateway & Facts<"cidr" | "reason">) => refuses(facts, facts.reason),
   plan_refused: ({ gateway, error }: Gateway & Facts<"error">) => `${gateway} cannot apply its configuration: ${error}`,
-  ...framed(DATAPLANE_DOWN, ({ gateway }: Gateway, why) => `${gateway} cannot reach its data plane: ${why}`),
+  ...framed(DATAPLANE_DOWN, ({ gateway }: Gateway, why) => `${gateway} cannot reach its data plane: ${why}`, gatewayIn),
 };
 
 const NOT_CARRIED = { ...GATEWAY_UNUSABLE, ...GATEWAY_REFUSES };
@@ -126,7 +130,11 @@ export const POLICY_FAULTS = {
   },
   device_without_failover: {
     not_a_member: ({ gateway }: Gateway) =>
-      `${gateway} is no longer a member: run arctic peers replace ${gateway}, or arctic devices failover --remove ${gateway}`,
+      advice(
+        `${gateway} is no longer a member`,
+        arctic("To go on without it", "devices", "failover", "--remove", gateway),
+        arctic("If a new host takes its place", "peers", "replace", gateway),
+      ),
     cannot_share_key: ({ gateway }: Gateway) =>
       `${gateway} cannot share a key for devices: it needs ${NEEDS_FOR_DEVICES}`,
     import_not_received: ({ gateway }: Gateway) =>
@@ -156,16 +164,25 @@ export const POLICY_FAULTS = {
   ),
   rule_gateway_closed: {
     not_opened: ({ gateway, rule }: Gateway & Facts<"rule">) =>
-      `it names an address of the gateway ${gateway}, but does not open that host. To open it: arctic access update ${rule} --open-gateways`,
+      advice(
+        `it names an address of the gateway ${gateway}, but does not open that host`,
+        arctic("To open it", "access", "update", rule, "--open-gateways"),
+      ),
     no_network: ({ gateway }: Gateway) =>
-      `it reaches ${gateway} only when that peer has a network. If it has no LAN: arctic networks add --peer ${gateway} --own-address`,
+      advice(
+        `it reaches ${gateway} only when that peer has a network`,
+        arctic("If it has no LAN", "networks", "add", "--peer", gateway, "--own-address"),
+      ),
     vetoed: ({ gateway }: Gateway) =>
       `it does not reach the gateway ${gateway}, whose owner has turned such rules off: set ARCTIC_HOST_RULES=on there`,
   },
   rule_target_hidden: ({ from, to, cidr }: Facts<"from" | "to" | "cidr">) =>
     `it cannot connect ${from} to ${to}, because ${cidr} is also used at the clients' own site: map ${to} too, with arctic networks update ${to} --as CIDR`,
   rule_diverted: ({ from, to, service }: Facts<"from" | "to" | "service">) =>
-    `the service ${service} leads connections from ${from} to a peer that is not a gateway of ${to}, where they end: change its routes or its target, or run arctic services delete ${service}`,
+    advice(
+      `the service ${service} leads connections from ${from} to a peer that is not a gateway of ${to}, where they end`,
+      arctic("Change its routes or its target, or delete it", "services", "delete", service),
+    ),
   rule_ipv6_bypass: ({ from, prefix, to }: Facts<"from" | "prefix" | "to">) =>
     `the IPv6 traffic of ${from} (${prefix}) bypasses ${to}, because it goes to the LAN's router and not to the gateway: block it at that router`,
 } satisfies FaultTable;

@@ -1,5 +1,6 @@
 /** The reasons why a gateway refuses a flow, or leaves the flow to the host's own routes. */
 
+import { advice, arctic, commandText } from "./remedy.ts";
 import type { Facts, FaultTable } from "./table.ts";
 
 type Source = Facts<"source">;
@@ -9,13 +10,19 @@ type Ends = Source & Destination;
 /** The class of a forbidden address, such as `multicast`. */
 type Kind = Facts<"kind">;
 
+const allowing = (from: string, to: string, ports: string) =>
+  arctic("To allow it", "access", "allow", "--from", from, "--to", to, "--ports", ports);
+
 export const REFUSAL_FAULTS = {
   families_differ: ({ source, destination }: Ends) =>
     `${source} and ${destination} are in different address families: give a source of the same family`,
   no_rule: {
     /** `from` and `to` are the ends of the suggested rule: a device's name, or else the address. */
     at_entry: ({ source, destination, ports, from, to }: Ends & Facts<"ports" | "from" | "to">) =>
-      `no access rule lets ${source} reach ${ports} of ${destination} from this host: arctic access allow --from ${from} --to ${to} --ports ${ports}`,
+      advice(
+        `no access rule lets ${source} reach ${ports} of ${destination} from this host`,
+        allowing(from, to, ports),
+      ),
     at_exit: ({ source, destination, ports }: Ends & Facts<"ports">) =>
       `no access rule lets ${source} reach ${ports} of ${destination}`,
     by_service: ({ source, destination, ports, service }: Ends & Facts<"ports" | "service">) =>
@@ -38,7 +45,7 @@ export const REFUSAL_FAULTS = {
   destination_unknown: ({ destination }: Destination) =>
     `no network or service leads to ${destination}: add its LAN with arctic networks add CIDR --peer PEER`,
   source_not_routed: ({ source, destination, service, route }: Ends & Facts<"service" | "route">) =>
-    `${service} leads to ${destination}, but its route ${route} does not cover the client ${source}: arctic routes add --service ${service} --source-cidr NETWORK --dest-cidr NETWORK`,
+    `${service} leads to ${destination}, but its route ${route} does not cover the client ${source}: ${commandText(["arctic", "routes", "add", "--service", service])} --source-cidr NETWORK --dest-cidr NETWORK`,
 
   // At the exit. `via` is the id of the service or the peer through which the flow has arrived.
   service_unknown: ({ via }: Facts<"via">) => `service ${via} does not end here`,
@@ -61,7 +68,7 @@ export const REFUSAL_FAULTS = {
   destination_is_host: ({ destination, cluster_port }: Destination & Facts<"cluster_port">) =>
     `the destination ${destination} is this host itself${cluster_port && `, and port ${cluster_port} is the cluster's own`}: exit_allow_host there opens it`,
   gateway_not_named: ({ destination, ports, from, to }: Destination & Facts<"ports" | "from" | "to">) =>
-    `the destination ${destination} is this host itself, and a rule must name it: arctic access allow --from ${from} --to ${to} --ports ${ports}`,
+    advice(`the destination ${destination} is this host itself, and a rule must name it`, allowing(from, to, ports)),
   destination_is_twin: ({ destination }: Destination) =>
     `${destination} is another gateway of this network, which controls access to its own addresses`,
   destination_not_allowed: ({ destination }: Destination) => `this host's exit_allow does not list ${destination}`,

@@ -1,5 +1,6 @@
 import type { Overview as AgentOverview } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
+import { Finding } from "../parts/finding.tsx";
 import { Folded } from "../parts/folded.tsx";
 import { Card } from "../parts/parts.tsx";
 import { pathsIn } from "../state/paths.ts";
@@ -49,10 +50,10 @@ export function Overview({ state }: { readonly state: State }) {
 function Problems({ problems }: { readonly problems: readonly Problem[] }) {
   return (
     <ul class="problems">
-      {problems.map(({ subject, text, severity }) => (
-        <li key={`${subject.id} ${text}`} class={severity}>
+      {problems.map(({ subject, severity, ...words }) => (
+        <li key={`${subject.id} ${words.text}`} class={severity}>
           <a href={pageOf(subject)}>{subject.name || "cluster"}</a>
-          <span>{text}</span>
+          <Finding of={words} />
         </li>
       ))}
     </ul>

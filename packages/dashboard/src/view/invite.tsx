@@ -1,5 +1,6 @@
 import { type IssuedTicket, prepareTicket } from "@arctic/client/portable";
 import { publicStandIn } from "@arctic/controlplane";
+import { commandText } from "@arctic/core/faults";
 import { useState } from "preact/hooks";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
@@ -128,7 +129,7 @@ function Instructions({
   readonly issued: IssuedTicket;
   readonly site: string;
 }) {
-  const command = `arctic join ${issued.ticket}${site === "" ? "" : ` --name ${shellWord(site)}`}`;
+  const command = commandText(["arctic", "join", issued.ticket, ...(site === "" ? [] : ["--name", site])]);
   const joined = state.peers.find(({ id, name }) => id === issued.peer_id && name !== "");
   return (
     <div aria-live="polite">
@@ -149,8 +150,4 @@ function Instructions({
       )}
     </div>
   );
-}
-
-function shellWord(text: string): string {
-  return /^[\w.-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -12,6 +12,7 @@ import { networksOfDevice } from "@arctic/core/access";
 import { parseAnyAddress } from "@arctic/core/cidr";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
+import { Finding } from "../parts/finding.tsx";
 import { NameInput } from "../parts/name-input.tsx";
 import { Card, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
 import { hostNames, nameOf } from "../state/names.ts";
@@ -104,7 +105,7 @@ function Hops({ traced }: { readonly traced: Traced }) {
         columns={[
           { head: "Hop", cell: ({ title }) => title },
           { head: "Result", cell: ({ status }) => <StateBadge state={STATUS_TEXT[status]} /> },
-          { head: "Finding", cell: ({ text }) => text },
+          { head: "Finding", cell: (step) => <Finding of={step} /> },
         ]}
       />
     </Card>

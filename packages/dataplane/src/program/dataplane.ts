@@ -15,6 +15,7 @@ import { dhcpInterfacesOf, type KernelReport, Reconciler } from "../kernel/recon
 import { EMPTY_PLAN, PEGASUS_FOLDER } from "../kernel/reconcile/state-files.ts";
 import { StoredPlan } from "../kernel/reconcile/stored-plan.ts";
 import { TwinWatch } from "../kernel/reconcile/twin-watch.ts";
+import { RouterWatch } from "../kernel/router/router-watch.ts";
 import { KernelModules } from "../monitoring/diagnose/kernel-modules.ts";
 import { noObservation } from "../monitoring/report/observation.ts";
 import { Observer } from "../monitoring/report/observer.ts";
@@ -69,6 +70,7 @@ export class Dataplane {
   readonly missingWireguard: MissingWireguard | undefined;
   readonly lossRepair: LossRepair | undefined;
   readonly #twins: TwinWatch;
+  readonly router: RouterWatch;
   readonly #stored: StoredPlan;
   readonly #bulkYield: BulkYield;
   /** The plan in force. */
@@ -94,6 +96,7 @@ export class Dataplane {
     this.#options = options;
     this.missingWireguard = found.missing;
     this.#twins = new TwinWatch({ runner: options.runner, log, onChange: () => void this.#applyAgain("exits") });
+    this.router = new RouterWatch({ ...options, onChange: () => void this.#applyAgain("exits") });
     this.pegasus = new PegasusControl(options);
     const counters = new TunnelCounters(inner?.within ?? HERE, inner?.setCounters);
     const activity = new ActivityMeter(counters, new KnownRates(state));
@@ -118,6 +121,7 @@ export class Dataplane {
       leasedCidrs: () => this.#leases.cidrs,
       exitReports: () => this.pegasus.exits.reports,
       yieldedNetworks: () => this.#twins.yielded,
+      unansweredNetworks: () => this.router.refused,
       hasWorkersInHostNamespace: () => hasWorkersInHostNamespace(join(state.path, PEGASUS_FOLDER)),
       enqueue: (work) => void this.#queue.add(work).catch(this.#failed("reconcile_failed")),
     });
@@ -184,7 +188,7 @@ export class Dataplane {
 
   async start(): Promise<void> {
     const { runner, log } = this.#options;
-    await Promise.all([this.#tunnels.start(), this.#activity.rates.recall()]);
+    await Promise.all([this.#tunnels.start(), this.#activity.rates.recall(), this.router.recall()]);
     await this.#options.uplinks?.start({
       tunnel: this.#tunnels.tempest,
       activity: this.#activity,
@@ -247,8 +251,8 @@ export class Dataplane {
   /** Lists the host's faults. Missing kernel modules come first, because they cause other faults. */
   async faults(): Promise<HostFault[]> {
     const [modules, observed] = await Promise.all([this.modules.faults(this.#desired), this.observer.faults()]);
-    const ofTwins = this.#twins.fault === undefined ? [] : [hostFaultOf(this.#twins.fault)];
-    return [...modules.map((found) => hostFaultOf(found)), ...observed, ...ofTwins, ...this.resolver.faults()];
+    const ofLan = [this.#twins.fault ?? [], this.router.faults].flat().map((found) => hostFaultOf(found));
+    return [...modules.map((found) => hostFaultOf(found)), ...observed, ...ofLan, ...this.resolver.faults()];
   }
 
   async rotateTunnelKey(): Promise<DataplaneIdentity> {
@@ -279,6 +283,7 @@ export class Dataplane {
     clearInterval(this.#timer);
     this.#guard.stop();
     this.#twins.stop();
+    this.router.stop();
     this.#tunnels.stopTimers();
     this.#limits.stop();
     await Promise.all([this.#options.uplinks?.stop(), this.lossRepair?.stop(), this.#activity.stop(), drained]);
@@ -334,6 +339,7 @@ export class Dataplane {
     this.#activity.counters.follow(desired.tunnel, hostInfo.allocations);
     this.#options.uplinks?.follow(plan, hostInfo);
     this.#twins.follow(desired.routes.networks, hostInfo);
+    if (!this.#queue.isClosed) this.router.follow(desired.routes, hostInfo);
     if (!this.#queue.isClosed) await this.lossRepair?.follow(plan);
     this.#leases.start(dhcpInterfacesOf(report));
     await this.resolver.follow(plan, report);

@@ -1,11 +1,26 @@
-import { type FaultCode, fault, faultKey, faultText, type MissingWireguard } from "@arctic/core/faults";
+import {
+  type Advice,
+  adviceText,
+  type FaultCode,
+  fault,
+  faultAdvice,
+  faultKey,
+  faultText,
+  type MissingWireguard,
+} from "@arctic/core/faults";
 import { lastCrashIn } from "../base/linux/last-crash.ts";
 import type { RecentLines } from "../base/linux/log.ts";
 import type { Runner } from "../base/linux/runner.ts";
 import { INSPECTION_TIMING } from "../base/timing/diagnose.ts";
 import { readHost } from "../kernel/reconcile/host-reading.ts";
 import { observeKernel } from "../kernel/reconcile/observed.ts";
-import { readAllocations, readExitNetworks, readPlan, readSysctlJournal } from "../kernel/reconcile/state-files.ts";
+import {
+  readAllocations,
+  readExitNetworks,
+  readPlan,
+  readRouterFindings,
+  readSysctlJournal,
+} from "../kernel/reconcile/state-files.ts";
 import { findConflicts, type HostState } from "../monitoring/diagnose/find-conflicts.ts";
 import { readForeignChains } from "../monitoring/diagnose/foreign-ruleset.ts";
 import { healthFaults, readHostHealth } from "../monitoring/diagnose/host-health.ts";
@@ -70,13 +85,13 @@ async function traceHost(
   const { runner } = options;
   const { plan } = host;
   const { links, routes, allocations } = host.hostInfo;
-  const faultsFor = (serviceId: string, traffic: Part): string[] => {
+  const faultsFor = (serviceId: string, traffic: Part): Advice[] => {
     const isProbed = observation.services.some((one) => one.service_id === serviceId && one.probed_at !== undefined);
     // Ignore a closed port unless probes show that it blocks traffic.
     const proven = conflicts.filter(({ code, part }) => code !== "port_closed" || (part === "tunnel" && !isProbed));
     const stopsTraffic = ({ part }: ScopedFault<FaultCode>) => part === "all" || part === "exit" || part === traffic;
     const own = host.desired.faults.filter((one) => one.serviceId === serviceId && stopsTraffic(one));
-    return [...own.map((one) => textWithService(one, plan)), ...proven.filter(stopsTraffic).map(faultText)];
+    return [...own.map((one) => withService(one, plan)), ...proven.filter(stopsTraffic).map(faultAdvice)];
   };
   const routing = pegasusPlanFrom(plan, allocations, dataplane.pegasus.exits, options);
   const trace = await traceHere(request, {
@@ -88,6 +103,7 @@ async function traceHost(
     tunnel: dataplane.desired?.tunnel,
     hasVeth: options.host.hasInnerNamespace,
     routing,
+    missingRoutes: dataplane.router.missingRoutes,
     faults: ({ service_id }, part) => faultsFor(service_id, part),
     probe: (peerId, flow) => dataplane.pegasus.probe(peerId, flow, INSPECTION_TIMING.probeLimitMs),
     host: { ...factsOf(routing), ...createHostAddresses(() => performance.now()) },
@@ -117,6 +133,7 @@ export async function inspectHost(
     ...problems,
     ...loops.map(rendered),
     ...(await lostReplyFaults(host.desired.routedLans, options)).map(rendered),
+    ...dataplane.router.faults.map((found) => rendered({ ...found, severity: "info" })),
     ...health.map(rendered),
     ...uplinkFaults(options.uplinks?.observe()),
   ];
@@ -150,8 +167,8 @@ async function faultsOf(host: HostState, options: DataplaneOptions): Promise<Ins
       part: "exit" as const,
       text: `network ${cidr}: ${faultText(found)}`,
     })),
-    ...ofServices.map((found) => ({ part: impactText(found), text: textWithService(found, host.plan) })),
-    ...(await findConflicts(options, host)).map(rendered),
+    ...ofServices.map((found) => ({ part: impactText(found), text: adviceText(withService(found, host.plan)) })),
+    ...new Map((await findConflicts(options, host)).map((found) => [faultKey(found), rendered(found)])).values(),
   ];
 }
 
@@ -166,6 +183,7 @@ async function hostState(
     ...reading,
     allocations: allocate(await readAllocations(state), plan),
     exitNetworks: await readExitNetworks(state),
+    unansweredNetworks: (await readRouterFindings(state)).refused,
     leasedCidrs: addressesByService(reading.links),
     missingWireguard,
     addressOwners: new Map(),
@@ -179,9 +197,10 @@ async function hostState(
 const rendered = (found: ScopedFault) => ({ part: impactText(found), text: faultText(found) });
 
 /** Renders a fault of the desired state, whose sentence does not name its service. */
-function textWithService(found: ScopedFault<FaultCode>, plan: NetworkPlan): string {
+function withService(found: ScopedFault<FaultCode>, plan: NetworkPlan): Advice {
   const name = plan.services.find(({ service_id }) => service_id === found.serviceId)?.name ?? found.serviceId;
-  return `service ${name}: ${faultText(found)}`;
+  const { summary, remedies } = faultAdvice(found);
+  return { summary: `service ${name}: ${summary}`, remedies };
 }
 
 /**

@@ -70,7 +70,7 @@ test("a host without other programs' rules has no conflicts", () => {
 describe("a rule set like Docker's", () => {
   test("drops a service, and the finding names Docker's chain for own rules, the incoming link and the replies", () => {
     expect(find(docker([]))).toEqual([
-      "all: the firewall's chain FORWARD of table ip filter drops the packets of office from lan0 to 10.71.3.0/24; if they should pass, add this rule to that firewall's own configuration, so that it stays: " +
+      "all: the firewall's chain FORWARD of table ip filter drops the packets of office from lan0 to 10.71.3.0/24. On that host, if they should pass, add this rule to that firewall's own configuration, so that it stays: " +
         'nft insert rule ip filter DOCKER-USER iifname "lan0" oifname "arx-0" ip daddr 10.71.3.0/24 accept; ' +
         'nft insert rule ip filter DOCKER-USER iifname "arx-0" oifname "lan0" ct state established,related accept',
     ]);
@@ -89,7 +89,9 @@ describe("a rule set like Docker's", () => {
 
 describe("a rule set that rejects at its end", () => {
   test("stops an exit's traffic, links and tunnels, each with its own line", () => {
-    expect(find(rejecting([], []), { services: [HOME] }).map((text) => text.replace(/; if .* stays/, ""))).toEqual([
+    expect(
+      find(rejecting([], []), { services: [HOME] }).map((text) => text.replace(/\. On that host.* stays/, "")),
+    ).toEqual([
       'all: the firewall\'s chain filter_FORWARD of table inet site drops the packets of home from arx-0 to 10.71.1.0/24: nft insert rule inet site filter_FORWARD iifname "arx-0" oifname "lan0" ip daddr 10.71.1.0/24 accept',
       "tcp: the firewall's chain filter_INPUT of table inet site drops links from other hosts on TCP port 61000: nft insert rule inet site filter_INPUT tcp dport 61000 accept",
       "tunnel: the firewall's chain filter_INPUT of table inet site drops the tunnel's packets on UDP port 51840: nft insert rule inet site filter_INPUT udp dport 51840 accept",

@@ -35,7 +35,7 @@ const OUR_LINKS = [
 describe("rules of iptables-legacy with a policy of DROP", () => {
   test("drop a service and its tunnel, and each finding names the rule to add", () => {
     const faults = find(saved([], []));
-    expect(faults.map((text) => text.split(";")[0])).toEqual([
+    expect(faults.map((text) => text.split(". On that host")[0])).toEqual([
       "all: the firewall's chain FORWARD of table ip filter, which iptables-legacy lists, drops the packets of office from lan0 to 10.71.3.0/24",
       "tunnel: the firewall's chain INPUT of table ip filter, which iptables-legacy lists, drops the tunnel's packets on UDP port 51840",
     ]);

@@ -5,6 +5,7 @@ import { MAX_IMPORTED } from "@arctic/client/schema";
 import { shortNames } from "@arctic/controlplane";
 import { type DeviceService, Refusal } from "@arctic/controlplane/agent";
 import { failoverOf, wireguardPublicKey } from "@arctic/core/access";
+import { commandText } from "@arctic/core/faults";
 import { settingsFor } from "../../gateway/failover/gateway-keys.ts";
 import { wiredAddresses } from "../../gateway/network/own-addresses.ts";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -128,6 +129,6 @@ function checkFilesSurvive(
   if (failover !== undefined)
     throw new Refusal(
       "CONFLICT",
-      `${gateway} has the key of the failover ${failover.name}: first run arctic devices failover --remove ${gateway}`,
+      `${gateway} has the key of the failover ${failover.name}: first run ${commandText(["arctic", "devices", "failover", "--remove", gateway])}`,
     );
 }

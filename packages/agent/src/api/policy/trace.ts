@@ -22,7 +22,7 @@ import {
 import { type PeerId, parseAddress } from "@arctic/core";
 import { ownSourceOf, PROTOCOLS } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
-import { faultText } from "@arctic/core/faults";
+import { type Advice, adviceIn, atHost, faultAdvice, reworded, wordsOf } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { relayNeeds } from "../problems/relay-needed.ts";
 import { type Call, type Handlers, reply } from "../resources/context.ts";
@@ -132,11 +132,20 @@ async function traceToResolver(call: Call<"trace">, request: TraceRequest): Prom
 async function traceHere(call: Call<"trace">, request: TraceRequest, isExit: boolean): Promise<Trace> {
   const peer = call.peer();
   const stopped = planFaultOf(peer, peer.identity.peerId);
-  if (stopped !== undefined) return { hops: [failing(isExit ? "exit" : "entry", faultText(stopped))] };
+  if (stopped !== undefined) return { hops: [failing(isExit ? "exit" : "entry", faultAdvice(stopped))] };
   const trace = await askDataplane(call, (dataplane) => dataplane.trace(request));
   const taking = networkEntries(peer.dataplane.planned).find(({ service_id }) => service_id === trace.service_id);
   const exit = taking && { id: taking.peer_id, name: peer.nameOf(taking.peer_id as PeerId) };
-  return withAdvice(peer, request, withExitFault(peer, withRelayAdvice(peer, { ...trace, exit } as Trace)));
+  const here = peer.nameOf(peer.identity.peerId);
+  // A suggested rule names a device, because its address can pass to another one.
+  const devices = hasScope(call, "access.read") ? peer.policy.devices : [];
+  const named = (word: string): string => devices.find(({ address }) => address === word)?.name ?? word;
+  const hops = trace.hops.map((hop) => {
+    const { summary, remedies } = atHost(adviceIn(hop), here);
+    const withNames = remedies.map((one) => (one.host === undefined ? { ...one, argv: one.argv.map(named) } : one));
+    return { ...hop, ...wordsOf({ summary, remedies: withNames }) };
+  });
+  return withAdvice(peer, request, withExitFault(peer, withRelayAdvice(peer, { ...trace, hops, exit } as Trace)));
 }
 
 /**
@@ -172,14 +181,14 @@ function withDevices(trace: Trace, { source, destination, file_warning }: Device
 function withLapse(hops: Hop[], state: DeviceState): Hop[] {
   if (!isLapsed(state)) return hops;
   const failure = hops.find(({ status }) => status === "failing");
-  return hops.map((hop) => (hop === failure ? { ...hop, text: `${hop.text}; also, ${state.text}` } : hop));
+  return hops.map((hop) => (hop === failure ? also(hop, state.text) : hop));
 }
 
 /** A warning about the file is not a failure, because the device's owner may have edited the file. */
 function withState(hop: Hop, { code, text }: DeviceState, warning: string | undefined): Hop {
   if (hop.status === "failing") return hop;
-  if (warning !== undefined) return { ...hop, status: "unknown", text: `${text}; but ${warning}` };
-  return { ...hop, status: code === "unknown" ? "unknown" : hop.status, text: `${text}; ${hop.text}` };
+  if (warning !== undefined) return { ...hop, status: "unknown", ...wordsOf(`${text}; but ${warning}`) };
+  return { ...reworded(hop, (found) => `${text}; ${found}`), status: code === "unknown" ? "unknown" : hop.status };
 }
 
 /** Ends the hops with this failure. If an earlier hop has failed, that hop's text also names this failure. */
@@ -188,10 +197,12 @@ function failAt(hops: readonly Hop[], name: "entry" | "destination", text: strin
   // A failure at the entry is the gateway's own. A failure at the destination follows from the device's absence.
   const failure = [...before, ...hops.filter((hop) => hop.name === "entry")].find(({ status }) => status === "failing");
   if (failure === undefined) return [...before, failing(name, text)];
-  return [...before.filter((hop) => hop !== failure), { ...failure, text: `${failure.text}; also, ${text}` }];
+  return [...before.filter((hop) => hop !== failure), also(failure, text)];
 }
 
-const failing = (name: Hop["name"], text: string): Hop => ({ name, status: "failing", text });
+const failing = (name: Hop["name"], said: string | Advice): Hop => ({ name, status: "failing", ...wordsOf(said) });
+
+const also = (hop: Hop, more: string): Hop => reworded(hop, (found) => `${found}; also, ${more}`);
 
 /** Names the remedy if the path to the exit fails because the two hosts need a relay. */
 function withRelayAdvice(peer: LocalPeer, trace: Trace): Trace {
@@ -199,7 +210,7 @@ function withRelayAdvice(peer: LocalPeer, trace: Trace): Trace {
   const isBroken = ({ name, status }: Hop) => status === "failing" && (name === "link" || name === "tunnel");
   const need = way && trace.hops.some(isBroken) ? relayNeeds(peer)(way.peer_id as PeerId) : undefined;
   if (need === undefined) return trace;
-  return { ...trace, hops: trace.hops.map((hop) => (isBroken(hop) ? { ...hop, text: faultText(need) } : hop)) };
+  return { ...trace, hops: trace.hops.map((hop) => (isBroken(hop) ? failing(hop.name, faultAdvice(need)) : hop)) };
 }
 
 /** If the exit does not follow its plan, reports that fault in place of all hops after the entry. */
@@ -213,7 +224,7 @@ function withExitFault(peer: LocalPeer, trace: Trace): Trace {
   const here = trace.hops.filter(({ name }) => name === "service" || name === "entry");
   return here.some(({ status }) => status === "failing")
     ? trace
-    : { ...trace, hops: [...here, failing("exit", faultText(stopped))] };
+    : { ...trace, hops: [...here, failing("exit", faultAdvice(stopped))] };
 }
 
 /**
@@ -237,7 +248,7 @@ function withAdvice(peer: LocalPeer, { protocol, port, ...request }: TraceReques
     port,
   });
   if (is_unfiltered) return { source: trace.source, hops: [{ name: "service", status: "unknown", text: reason }] };
-  return isUntaken && from === undefined && to !== undefined && !is_allowed
-    ? { ...trace, hops: [{ ...first, text: reason }] }
-    : trace;
+  // A rule for an address outside the networks would have no effect.
+  const isOutside = to === undefined ? first.remedies !== undefined : from === undefined;
+  return isUntaken && isOutside && !is_allowed ? { ...trace, hops: [failing(first.name, reason)] } : trace;
 }

@@ -39,12 +39,11 @@ export function relayNeeds(peer: LocalPeer): (other: PeerId) => Fault | undefine
     if (relay === undefined || view === undefined) return undefined;
     if (view.link !== undefined || view.reachedBy === 0 || isDown(view) || hasDataLink(other)) return undefined;
     const name = peer.nameOf(relay);
-    const isTypable =
-      /^\w[\w.-]*$/.test(name) && members.filter((one) => peer.nameOf(one.peerId) === name).length === 1;
+    const isUnique = name !== "" && members.filter((one) => peer.nameOf(one.peerId) === name).length === 1;
     return fault("no_link", {
       cause: "relay_needed",
       peer_name: peer.nameOf(other) || other,
-      relay: isTypable ? name : relay,
+      relay: isUnique ? name : relay,
     });
   };
 }

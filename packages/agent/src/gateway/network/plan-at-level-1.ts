@@ -12,6 +12,7 @@ const MOST_ROUTES = 40_000;
 /** Throws if the plan has too many pairs. */
 export function planAtLevel1(plan: NetworkPlan): NetworkPlan {
   const { clients, ...access } = plan.access ?? ({} as NonNullable<NetworkPlan["access"]>);
+  if (plan.access !== undefined) access.networks = access.networks.map(({ router_routes: _, ...network }) => network);
   if (access.devices !== undefined)
     access.devices = { ...access.devices, peers: access.devices.peers.map(({ keepalive_s: _, ...peer }) => peer) };
   const { restricted: _, ...resolver } = plan.resolver ?? ({} as NonNullable<NetworkPlan["resolver"]>);

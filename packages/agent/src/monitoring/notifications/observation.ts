@@ -24,7 +24,7 @@ export interface Observation {
 
 /** Codes that are stages of one problem, by the name of that problem. */
 const STAGES: Readonly<Record<string, readonly string[]>> = {
-  reachability: ["peer_down", "agent_down"],
+  reachability: ["peer_down", "agent_down", "peer_never_seen"],
   dataplane: ["no_dataplane", "dataplane_down", "plan_refused"],
   license: ["license_expires", "license_in_grace", "license_read_only", "license_suspended"],
   versions: ["peers_outdated", "versions_differ"],

@@ -89,7 +89,7 @@ describe("the reports of a site that is cut off", () => {
     expect(problemsOf(behindNat)[0]?.text).toMatch(/^this site is cut off, or beta is down: /);
     const pair = cluster({ beta: DOWN });
     expect(problemsOf({ ...pair, peers: pair.peers.slice(0, 2) })[0]?.text).toMatch(
-      /^beta is down.* alpha may be cut off instead$/,
+      /^beta is down.* alpha may be cut off instead\./,
     );
   });
 

@@ -1,3 +1,4 @@
+import { commandText } from "@arctic/core/faults";
 import * as Flags from "@oclif/core/flags";
 import { formatCompose } from "../../compose/format.ts";
 import { readComposeText } from "../../compose/read.ts";
@@ -27,7 +28,7 @@ export default class ComposeFmt extends BaseCommand {
     const isFormatted = formatted === text;
     if (flags.check && !isFormatted) {
       throw new Failure(EXIT.general, "NOT_FORMATTED", `${path} is not formatted.`, {
-        next: `Run arctic compose fmt -f ${path} --write`,
+        next: `Run ${commandText(["arctic", "compose", "fmt", "-f", path, "--write"])}`,
       });
     }
     if (!flags.check && (!flags.write || path === "-")) {

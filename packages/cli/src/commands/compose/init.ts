@@ -1,3 +1,4 @@
+import { commandText } from "@arctic/core/faults";
 import { composePath, fileArgs, fileFlag } from "../../flags/compose-flags.ts";
 import { writeNew } from "../../host/files.ts";
 import { BaseCommand } from "../../oclif/base-command.ts";
@@ -16,7 +17,8 @@ export default class ComposeInit extends BaseCommand {
     this.print(
       flags,
       { file: path },
-      () => `Created ${path}. Edit it, then run: arctic compose apply -f ${path} --save-config`,
+      () =>
+        `Created ${path}. Edit it, then run: ${commandText(["arctic", "compose", "apply", "-f", path, "--save-config"])}`,
     );
   }
 }

@@ -3,6 +3,7 @@ import { scopeFlags, scopesFrom } from "../../flags/scopes-flag.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { warnOfClientNamed } from "../../session/pick.ts";
 import { ticketIssuer } from "../../ticket/invite.ts";
+import { instructionText } from "../../view/output.ts";
 
 export default class CredentialsInvite extends ClusterCommand {
   static override summary = "Create a ticket with which another operator or machine can log in.";
@@ -25,10 +26,12 @@ export default class CredentialsInvite extends ClusterCommand {
     await warnOfClientNamed(client, flags.name);
     const issuer = await ticketIssuer(client, flags);
     const invited = await issuer.createLogin({ name: flags.name, scopes });
-    this.print(
-      flags,
-      invited,
-      () => `To log in as ${flags.name}, run there:  arctic login ${invited.ticket}  (once, valid for 1 hour)`,
+    this.print(flags, invited, () =>
+      instructionText(
+        `To log in as ${flags.name}, run there`,
+        ["arctic", "login", invited.ticket],
+        "once, valid for 1 hour",
+      ),
     );
   }
 }

@@ -2,6 +2,7 @@ import * as z from "zod";
 import { faultSchema } from "../common/fault.ts";
 import { peerId, serviceId } from "../common/fields.ts";
 import { base, type Operation } from "../common/operation.ts";
+import { adviceFields } from "../common/remedy.ts";
 import { serviceStateSchema } from "../common/service-state.ts";
 
 const problemSchema = faultSchema.extend({
@@ -13,6 +14,7 @@ const problemSchema = faultSchema.extend({
   }),
   /** For display. Programs should read the code and the facts. */
   text: z.string(),
+  ...adviceFields,
 });
 
 const siteSchema = z.object({

@@ -21,7 +21,9 @@ describe("a network that its gateway refuses", () => {
   ])("has the cause %s, with the reported facts and the same sentence", (cause, found) => {
     const refusal = refusalFor({ ...found, reason: "its own words" });
     expect(refusal).toEqual({ code: "network_refused", facts: { ...found.facts, cause, gateway: "paris", cidr } });
-    expect(faultText(refusal)).toBe(`the gateway paris refuses ${cidr}: ${faultText(found)}`);
+    expect(faultText(refusal)).toBe(
+      `the gateway paris refuses ${cidr}: ${faultText(found).replace("that host", "paris")}`,
+    );
   });
 
   it.each<[string, Partial<Fault>]>([

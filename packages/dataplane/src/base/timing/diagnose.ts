@@ -22,6 +22,17 @@ export const KERNEL_MODULES_TIMING = {
   retryMs: 60_000,
 };
 
+export const ROUTER_WATCH_TIMING = {
+  /** The time to wait after each series of probes. */
+  waitsMs: [100, 900],
+  /** Linux reports an unused address after three ARP requests, which are a second apart. */
+  distantWaitsMs: [100, 900, 2_500],
+  /** The limits of the pause between two rounds. Within them, it is a share of the time for which a doubt has lasted. */
+  soonestMs: 3_000,
+  latestMs: 60_000,
+  shareOfAge: 0.05,
+};
+
 export const ROUTING_LOOPS_TIMING = {
   /** A loop counts as fixed after this long without another looping connection. */
   reportedMs: 10 * 60_000,

@@ -56,6 +56,7 @@ export interface ReconcilerOptions extends HostAccess {
   /** The state of the exits, as Pegasus reports it. */
   readonly exitReports: () => ExitReports;
   readonly yieldedNetworks?: () => ReadonlySet<string>;
+  readonly unansweredNetworks?: () => HostInfo["unansweredNetworks"];
   readonly hasWorkersInHostNamespace: () => Promise<boolean>;
   /** The names of the uplinks, from best to worst. */
   readonly uplinks?: { readonly ranking: readonly string[] };
@@ -239,6 +240,7 @@ export class Reconciler {
       leasedCidrs: new Map(options.leasedCidrs()),
       exitReports: options.exitReports(),
       yieldedNetworks: new Set(options.yieldedNetworks?.()),
+      unansweredNetworks: options.unansweredNetworks?.(),
       addressOwners: new Map(),
       uplinks: options.uplinks?.ranking.slice(),
     };

@@ -15,6 +15,7 @@ export const PLAN_FILE = "plan.json";
 export const ALLOCATIONS_FILE = "numbers.json";
 export const SYSCTLS_FILE = "sysctls.json";
 export const EXIT_NETWORKS_FILE = "exit-networks.json";
+export const ROUTER_FILE = "router.json";
 export const PEGASUS_FOLDER = "pegasus";
 
 /** The plan of a host that carries nothing. */
@@ -38,6 +39,15 @@ export const readSysctlJournal = async (state: StateDir) =>
 
 export const readExitNetworks = async (state: StateDir): Promise<string[]> =>
   (await state.recall(EXIT_NETWORKS_FILE, z.array(z.string()))) ?? [];
+
+const routerFindingsSchema = z.object({
+  proven: z.array(z.string()),
+  refused: z.array(z.object({ destination: z.string(), network: z.string(), lan: z.string(), router: z.string() })),
+});
+export type RouterFindings = z.infer<typeof routerFindingsSchema>;
+
+export const readRouterFindings = async (state: StateDir): Promise<RouterFindings> =>
+  (await state.recall(ROUTER_FILE, routerFindingsSchema)) ?? { proven: [], refused: [] };
 
 /**
  * Saves the host's two safeguards. `arctic-boot-table.service` loads them at boot, even if the data plane fails to

@@ -6,9 +6,9 @@
 import { randomInt } from "node:crypto";
 import { connect } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
-import { ICMPV6, PROTOCOLS } from "@arctic/core/match";
-import { checksumOf } from "../../base/addresses/checksum.ts";
+import { PROTOCOLS } from "@arctic/core/match";
 import { formatAddress, type IpAddress } from "../../base/addresses/cidr.ts";
+import { bytesOf, echoRequest, synSegment } from "../../base/addresses/packets.ts";
 import { libc, SOCK_CLOEXEC, SOCK_RAW } from "../../base/linux/libc.ts";
 import type { DeleteFlows, TrackedFlow, Tuple } from "../../base/linux/netlink/conntrack.ts";
 import { CLIENT_PROBES_TIMING } from "../../base/timing/diagnose.ts";
@@ -34,7 +34,8 @@ export async function isEchoAnswered(
   const id = randomInt(1, 65_536);
   const isAnswer = ({ original, hasSeenReply }: TrackedFlow) =>
     hasSeenReply && original.echoId === id && isBetween(original, client, server);
-  return sendUntil(echoRequest(client, server, id), server, async () => (await deleteFlows(isAnswer)) > 0);
+  const echo = echoRequest({ source: client, destination: server }, id, 1, Buffer.from(TRACE_PAYLOAD, "hex"));
+  return sendUntil(echo, server, async () => (await deleteFlows(isAnswer)) > 0);
 }
 
 /**
@@ -52,7 +53,8 @@ export async function synOutcome(
   const sourcePort = await untrackedSourcePort(isToServer, deleteFlows);
   if (sourcePort === undefined) return undefined;
   let outcome: ConnectOutcome = "silent";
-  const hasEnded = await sendUntil(synSegment(client, sourcePort, server, port), server, async () => {
+  const syn = synSegment({ source: client, destination: server }, sourcePort, port, randomInt(2 ** 32));
+  const hasEnded = await sendUntil(syn, server, async () => {
     // Conntrack deletes an entry at once if its first reply is a reset.
     outcome = "refused";
     await deleteFlows(({ original, hasSeenReply }) => {
@@ -116,48 +118,9 @@ async function sendUntil(
   }
 }
 
-/** Builds an echo request (RFC 792 and RFC 4443). */
-function echoRequest(client: IpAddress, server: IpAddress, id: number): Buffer {
-  const isIpv4 = server.family === 4;
-  const protocol = isIpv4 ? PROTOCOLS.icmp : ICMPV6;
-  const echo = Buffer.from([isIpv4 ? 8 : 128, 0, 0, 0, id >> 8, id & 255, 0, 1, ...Buffer.from(TRACE_PAYLOAD, "hex")]);
-  echo.writeUInt16BE(checksumOf(isIpv4 ? [echo] : [pseudoHeader(client, server, protocol, echo), echo]), 2);
-  return ipPacket(client, server, protocol, echo);
-}
-
-/** Builds a SYN (RFC 9293, section 3.1). */
-function synSegment(client: IpAddress, sourcePort: number, server: IpAddress, port: number): Buffer {
-  const FIVE_WORDS_AND_SYN = 0x5002;
-  const syn = Buffer.alloc(20);
-  syn.writeUInt16BE(sourcePort, 0);
-  syn.writeUInt16BE(port, 2);
-  syn.writeUInt32BE(randomInt(2 ** 32), 4);
-  syn.writeUInt16BE(FIVE_WORDS_AND_SYN, 12);
-  syn.writeUInt16BE(65_535, 14);
-  syn.writeUInt16BE(checksumOf([pseudoHeader(client, server, PROTOCOLS.tcp, syn), syn]), 16);
-  return ipPacket(client, server, PROTOCOLS.tcp, syn);
-}
-
-/** Builds the pseudo-header for both families. Their field order differs, but that does not change the checksum. */
-function pseudoHeader(client: IpAddress, server: IpAddress, protocol: number, payload: Buffer): Buffer {
-  return Buffer.concat([bytesOf(client), bytesOf(server), Buffer.from([0, payload.length, 0, protocol])]);
-}
-
-/** Adds the IP header. For IPv4, the kernel fills in the length and the checksum. */
-function ipPacket(client: IpAddress, server: IpAddress, protocol: number, payload: Buffer): Buffer {
-  const head =
-    server.family === 4
-      ? [0x45, 0, 0, 0, 0, 0, 0, 0, 64, protocol, 0, 0]
-      : [0x60, 0, 0, 0, 0, payload.length, protocol, 64];
-  return Buffer.concat([Buffer.from(head), bytesOf(client), bytesOf(server), payload]);
-}
-
 function socketAddress(address: IpAddress): Buffer {
   const bytes = Buffer.alloc(28);
   bytes.writeUInt16LE(ADDRESS_FAMILY[address.family]);
   bytesOf(address).copy(bytes, address.family === 4 ? 4 : 8);
   return bytes;
 }
-
-const bytesOf = ({ family, value }: IpAddress): Buffer =>
-  Buffer.from(value.toString(16).padStart(family === 4 ? 8 : 32, "0"), "hex");

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { fault } from "@arctic/core/faults";
-import { contains } from "@arctic/core/match";
-import { type Cidr, everything, formatCidr, moved, networkOf, single } from "../../base/addresses/cidr.ts";
+import { contains, overlaps } from "@arctic/core/match";
+import { type Cidr, everything, formatCidr, moved, networkOf, overlapTest, single } from "../../base/addresses/cidr.ts";
 import { type ScopedFault, stopping } from "../../plan/contract/inspection.ts";
 import type { PlanService } from "../../plan/contract/plan.ts";
 import { RESOLVER_PORT, RESTRICTED_PORT } from "../../plan/contract/resolver.ts";
@@ -47,7 +47,11 @@ export function faultsFrom(input: ConflictInput): ScopedFault[] {
   const hasForeignFirewall = input.hasVeth && input.chains.some(({ hook }) => hook !== undefined);
   return [
     ...(hasForeignFirewall
-      ? [...services.flatMap((service) => forwardFaults(service, input)), ...uplinkFaults(input)]
+      ? [
+          ...services.flatMap((service) => forwardFaults(service, input)),
+          ...deviceFaults(input),
+          ...uplinkFaults(input),
+        ]
       : []),
     ...(services.some(({ role }) => role === "exit") ? portFaults(input, "tcp", pegasusPort) : []),
     ...(tunnelPort === undefined ? [] : portFaults(input, "tunnel", tunnelPort)),
@@ -129,6 +133,65 @@ const replyTo = (probe: Probe): Probe => ({
   destination: probe.source,
 });
 
+/** Returns a chain that drops the first packet, if the firewall drops all of them. */
+function chainDropping(probes: readonly Probe[], chains: readonly ForeignChain[]): ForeignChain | undefined {
+  const passages = probes.map((probe) => passageOf(chains, probe));
+  const [first] = passages;
+  return first?.type === "dropped" && passages.every(({ type }) => type === "dropped") ? first.chain : undefined;
+}
+
+/** Arctic's rules filter this traffic, so the remedy names only interfaces, and also covers later sites and devices. */
+function ruleFault(probes: readonly Probe[], chain: ForeignChain, chains: readonly ForeignChain[]) {
+  const openings = probes.flatMap((probe) =>
+    forwardOpenings(probe, chains, { source: undefined, destination: undefined }),
+  );
+  const linksOf = (side: "inLink" | "outLink") => [...new Set(probes.map((probe) => probe[side]))].join(" and ");
+  const direction = { in_link: linksOf("inLink"), out_link: linksOf("outLink") };
+  return fault("firewall_drops", { cause: "rules", ...direction, ...dropFacts(chain, chains, openings) });
+}
+
+/** Reports a firewall that drops what the rules allow between this host's devices and its own site. No leg carries that. */
+function deviceFaults(input: ConflictInput): ScopedFault[] {
+  const { table, chains } = input;
+  if (table === undefined || table.devices.length === 0) return [];
+  const isOfDevice = overlapTest(table.devices);
+  const lans = table.networks.filter(({ real }) => real.family === 4 && !isOfDevice(real));
+  const endsAmong = (all: readonly Cidr[], isClient: boolean): { cidr: Cidr; links: string[] }[] => {
+    const device = table.devices.find(overlapTest(all));
+    const isForInternet = !isClient && table.access?.devices?.has_internet && all.some(({ prefix }) => prefix < 8);
+    const sites = lans.filter(({ seen }) => all.some((one) => overlaps(one, seen))).map(({ real }) => real);
+    return [
+      ...(device === undefined ? [] : [{ cidr: device, links: [DEVICE_LINK] }]),
+      ...sites.map((cidr) => ({ cidr, links: linksTo(cidr, input, isClient) })),
+      ...(isForInternet ? [{ cidr: everything(4), links: [...uplinksOf(input)] }] : []),
+    ];
+  };
+  const ways = table.rules.flatMap(({ sources, destinations }) =>
+    endsAmong(sources, true).flatMap((client) =>
+      endsAmong(destinations, false).map((server) =>
+        client.links.flatMap((inLink) =>
+          server.links.map(
+            (outLink): Probe => ({
+              source: client.cidr,
+              destination: server.cidr,
+              protocol: "tcp",
+              state: "new",
+              inLink,
+              outLink,
+            }),
+          ),
+        ),
+      ),
+    ),
+  );
+  return ways
+    .filter((probes) => probes.some(({ inLink, outLink }) => [inLink, outLink].includes(DEVICE_LINK)))
+    .flatMap((probes): ScopedFault | [] => {
+      const chain = chainDropping(probes, chains) ?? chainDropping(probes.map(replyTo), chains);
+      return chain === undefined ? [] : { ...ruleFault(probes, chain, chains), severity: "info" };
+    });
+}
+
 /**
  * Reports routes for which the firewall drops all TCP. If the firewall passes some TCP, it is assumed to work as its
  * owner intends.
@@ -136,11 +199,7 @@ const replyTo = (probe: Probe): Probe => ({
 function forwardFaults(service: PlanService, input: ConflictInput): ScopedFault[] {
   const { chains } = input;
   const ways = waysOf(service, input);
-  const dropperOf = (probes: readonly Probe[]): ForeignChain | undefined => {
-    const passages = probes.map((probe) => passageOf(chains, probe));
-    const [first] = passages;
-    return first?.type === "dropped" && passages.every(({ type }) => type === "dropped") ? first.chain : undefined;
-  };
+  const dropperOf = (probes: readonly Probe[]) => chainDropping(probes, chains);
   // A route for all sources also serves clients on an uplink, as on a gateway with a single interface.
   const mayPassFromUplink = (way: Probe): boolean =>
     service.role === "entry" &&
@@ -155,6 +214,7 @@ function forwardFaults(service: PlanService, input: ConflictInput): ScopedFault[
   const dropsUdp = blocked.every(({ probes }) => dropperOf(probes.map((probe) => ({ ...probe, protocol: "udp" }))));
   const part = blocked.length < ways.length ? "route" : dropsUdp ? "all" : "tcp";
   return blocked.map(({ probes, chain }) => {
+    if (service.is_filtered) return stopping(part, ruleFault(probes, chain, chains), service.service_id);
     const openings = probes.flatMap((probe) => forwardOpenings(probe, chains));
     const found = fault("firewall_drops", {
       cause: "service",

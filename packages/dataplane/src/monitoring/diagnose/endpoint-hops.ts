@@ -1,6 +1,14 @@
 /** Tests the two ends of a traced connection from their gateways: whether they answer, and whether their packets pass the gateway. */
 
-import { formatAddress, type IpAddress, parseAddress } from "../../base/addresses/cidr.ts";
+import { type Advice, advice, arctic } from "@arctic/core/faults";
+import {
+  type Cidr,
+  formatAddress,
+  type IpAddress,
+  isInCidr,
+  parseAddress,
+  parseCidr,
+} from "../../base/addresses/cidr.ts";
 import type { DeleteFlows } from "../../base/linux/netlink/conntrack.ts";
 import { ENDPOINT_HOPS_TIMING } from "../../base/timing/diagnose.ts";
 import type { HostFacts } from "../../plan/contract/host-facts.ts";
@@ -8,8 +16,9 @@ import type { Hop } from "../../plan/contract/inspection.ts";
 import { INNER_ADDRESS } from "../../plan/desired/veth.ts";
 import { isEchoAnswered, ownConnectOutcome, synOutcome } from "./client-probes.ts";
 import { failing, type HostContext, ok, type TracedConnection, unknown } from "./host-hops.ts";
+import { type SiteContext, wayToGateway } from "./way-to-gateway.ts";
 
-export interface DestinationContext extends Pick<HostContext, "runner"> {
+export interface DestinationContext extends Pick<HostContext, "runner">, SiteContext {
   /** Whether the services' traffic crosses the veth. */
   readonly hasVeth: boolean;
   readonly host: HostFacts;
@@ -33,33 +42,49 @@ export async function destinationHop(arrival: Arrival, context: DestinationConte
   return udpHop(client, server, context);
 }
 
-/** The remedy for a server whose answers to the client do not come back to its gateway. */
-export function routeBackText(client: IpAddress, gateway: string): string {
-  return `give the server or its default router a route back to ${formatAddress(client)} via ${gateway}, open its firewall, or use arctic networks update NAME --masquerade`;
+/** Adds the remedy to the finding that a server's answers to the client do not come back to its gateway. */
+function withRouteBack(finding: string, server: IpAddress, client: IpAddress, context: SiteContext, more = ""): Advice {
+  const { summary, remedies } = wayToGateway(server, client, context);
+  const network = context.plan.access?.networks.find(({ cidr }) => isInCidr(parseCidr(cidr) as Cidr, server));
+  const masquerading = network && arctic("Or else", "networks", "update", network.as ?? network.cidr, "--masquerade");
+  return advice(
+    `${finding}: its firewall must accept the client, and ${summary}${more}`,
+    ...remedies,
+    ...(masquerading ? [masquerading] : []),
+  );
 }
 
 /** The further remedy for TCP between networks, whose packets reach the other end over another path. */
-const NO_PROXY_TEXT = "To keep an asymmetric route, allow both directions in a rule with --no-proxy";
+const NO_PROXY_TEXT = ". To keep an asymmetric route, allow both directions in a rule with --no-proxy";
 
 /**
- * Tests with pings whether a client sends its packets for the destination to this gateway. Returns the hop `entry` if it
- * seems not to. That hop fails only if the proxy needs the packets, and if a firewall is an unlikely explanation.
+ * Tests with pings whether a client sends its packets for the destination to this gateway. Returns the hop `entry`, unless
+ * it does or has no other router. That hop fails only if a firewall is an unlikely explanation, and the proxy needs the packets.
  */
 export async function clientRouteHop(
   { source, destination }: Pick<TracedConnection, "source" | "destination">,
   isProxied: boolean,
   context: DestinationContext,
 ): Promise<Hop | undefined> {
+  const { summary, remedies, isBesideRouter, isMissingAtRouter } = wayToGateway(source, destination, context);
   const bypass = await bypassOf(source, destination, context);
-  if (bypass === undefined) return undefined;
-  const remedy = `give the client or its default router a route to ${formatAddress(destination)} via this gateway`;
-  const text = `${bypass.text}: ${remedy}${isProxied ? `. ${NO_PROXY_TEXT}` : ""}`;
-  return isProxied && bypass.isSpecific ? failing("entry", text) : unknown("entry", text);
+  if (bypass === "none" || context.host.isHostAddress(source)) return undefined;
+  if (isMissingAtRouter)
+    return failing("entry", advice(`the router does not pass the packets to this gateway: ${summary}`, ...remedies));
+  if (bypass === "untested")
+    return isBesideRouter
+      ? unknown(
+          "entry",
+          advice(`the client's route was not tested, because it answers no ping: ${summary}`, ...remedies),
+        )
+      : undefined;
+  const said = advice(`${bypass.text}: ${summary}${isProxied ? NO_PROXY_TEXT : ""}`, ...remedies);
+  return isProxied && bypass.isSpecific ? failing("entry", said) : unknown("entry", said);
 }
 
 /**
  * Tests with pings whether a TCP server's replies to the client come back to this gateway. Returns the hop `destination`
- * if they seem not to. The result is inconclusive by itself, and explains the failure of the entry's probe.
+ * if they may not. The result is inconclusive by itself, and explains the failure of the entry's probe.
  */
 export async function serverRouteHop(
   client: IpAddress,
@@ -68,9 +93,18 @@ export async function serverRouteHop(
   context: DestinationContext,
 ): Promise<Hop | undefined> {
   const bypass = await bypassOf(server, client, context);
-  if (bypass === undefined) return undefined;
-  const remedy = routeBackText(client, "its gateway");
-  return unknown("destination", `${bypass.text}: ${remedy}${isBetweenNetworks ? `. ${NO_PROXY_TEXT}` : ""}`);
+  if (bypass === "none") return undefined;
+  if (bypass !== "untested")
+    return unknown(
+      "destination",
+      withRouteBack(bypass.text, server, client, context, isBetweenNetworks ? NO_PROXY_TEXT : ""),
+    );
+  return wayToGateway(server, client, context).isBesideRouter && !context.host.isHostAddress(server)
+    ? unknown(
+        "destination",
+        withRouteBack(`${formatAddress(server)} answers no ping. If it is up`, server, client, context),
+      )
+    : undefined;
 }
 
 /** The fault that a machine is up, but that its packets to a remote address do not reach this gateway. */
@@ -84,10 +118,11 @@ async function bypassOf(
   machine: IpAddress,
   remote: IpAddress,
   context: DestinationContext,
-): Promise<Bypass | undefined> {
+): Promise<Bypass | "none" | "untested"> {
   const isUntestable = !context.hasVeth || context.host.isHostAddress(machine);
-  if (isUntestable || (await ownEchoHop(formatAddress(machine), context)).status !== "ok") return undefined;
-  if ((await isClientEchoAnswered(remote, machine, context)) !== false) return undefined;
+  if (isUntestable || (await ownEchoHop(formatAddress(machine), context)).status !== "ok") return "untested";
+  const isAnswered = await isClientEchoAnswered(remote, machine, context);
+  if (isAnswered !== false) return isAnswered ? "none" : "untested";
   // Many firewalls answer pings only from their own subnet. A ping from an unrelated address tells that case apart.
   const unrelated = parseAddress(INNER_ADDRESS[machine.family]);
   const isSpecific = unrelated !== undefined && (await isClientEchoAnswered(unrelated, machine, context)) === true;
@@ -108,9 +143,8 @@ async function echoHop(client: IpAddress | undefined, server: IpAddress, context
   if (isAnswered === true) return ok("destination", `${to} answers echo requests from ${from}`);
   if (own.status === "failing") return own;
   if (isAnswered === undefined) return cannotSend(client);
-  const remedy = routeBackText(client, "this gateway");
   const fault = `no answer from ${to} to ${from} comes back to the exit, so a firewall drops it or the route is asymmetric`;
-  return failing("destination", `${fault}: ${remedy}`);
+  return failing("destination", withRouteBack(fault, server, client, context));
 }
 
 async function tcpHop(
@@ -133,7 +167,7 @@ async function tcpHop(
   if (outcome === "refused") return refused;
   if (client !== undefined && own !== "silent") {
     const fault = `${to} answers its gateway, but no answer to ${formatAddress(client)} comes back`;
-    return failing("destination", `${fault}: ${routeBackText(client, "this gateway")}`);
+    return failing("destination", withRouteBack(fault, server, client, context));
   }
   if (own === "accepted") return ok("destination", `${to} accepts connections from its gateway`);
   return own === "refused"
@@ -145,8 +179,8 @@ async function tcpHop(
 async function udpHop(client: IpAddress | undefined, server: IpAddress, context: DestinationContext): Promise<Hop> {
   const untested = "not tested: a UDP server answers only the requests of its own protocol";
   const bypass = client && (await bypassOf(server, client, context));
-  if (client === undefined || bypass === undefined) return unknown("destination", untested);
-  return unknown("destination", `${untested}. However, ${bypass.text}: ${routeBackText(client, "this gateway")}`);
+  if (client === undefined || typeof bypass !== "object") return unknown("destination", untested);
+  return unknown("destination", withRouteBack(`${untested}. However, ${bypass.text}`, server, client, context));
 }
 
 async function isClientEchoAnswered(

@@ -34,6 +34,8 @@ export interface ConflictMonitorOptions extends ConflictSearchOptions {
   readonly log: Log;
 }
 
+const keyOf = (found: ScopedFault): string => `${found.serviceId} ${faultKey(found)}`;
+
 /** Stores and logs the current conflicts with other programs' rules and settings. */
 export class ConflictMonitor {
   readonly #options: ConflictMonitorOptions;
@@ -54,7 +56,7 @@ export class ConflictMonitor {
     const connected = new Map(services.map(({ serviceId, connects }) => [serviceId, connects?.connected ?? 0]));
     return this.#conflicts.filter((fault) => {
       const count = connected.get(fault.serviceId ?? "") ?? 0;
-      const key = faultKey(fault);
+      const key = keyOf(fault);
       const before = Math.min(count, this.#connectedBefore.get(key) ?? count);
       this.#connectedBefore.set(key, before);
       return count === before || (fault.part !== "all" && fault.part !== "tcp");
@@ -78,12 +80,12 @@ export class ConflictMonitor {
     )
       return;
     this.#lastSearch = { at, nft, desired: host.desired };
-    const known = new Set(this.#conflicts.map(faultKey));
+    const known = new Set(this.#conflicts.map(keyOf));
     this.#conflicts = await findConflicts(this.#options, host);
-    const current = new Set(this.#conflicts.map(faultKey));
+    const current = new Set(this.#conflicts.map(keyOf));
     for (const key of known) if (last?.nft !== nft || !current.has(key)) this.#connectedBefore.delete(key);
     for (const conflict of this.#conflicts)
-      if (!known.has(faultKey(conflict)))
+      if (!known.has(keyOf(conflict)))
         log.warn({ stops: impactText(conflict), reason: faultText(conflict) }, "conflict_found");
   }
 }

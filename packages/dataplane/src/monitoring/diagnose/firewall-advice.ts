@@ -1,5 +1,6 @@
-import type { ChainFacts } from "@arctic/core/faults";
+import { type ChainFacts, commandText } from "@arctic/core/faults";
 import { type Cidr, formatCidr } from "../../base/addresses/cidr.ts";
+import { DEVICE_LINK } from "../../plan/desired/names.ts";
 import { FAMILY } from "../../plan/nftables/nft-objects.ts";
 import { type Probe, passageOf } from "./firewall-walk.ts";
 import type { ForeignChain } from "./foreign-chain.ts";
@@ -45,8 +46,10 @@ export function forwardOpenings(probe: Probe, chains: readonly ForeignChain[], o
     state: "established",
   };
   const isReplyDropped = passageOf(chains, reply).type === "dropped";
+  // Devices come and go, and Arctic's rules decide about each of them.
+  const ends = { ...(inLink !== DEVICE_LINK && { source }), ...(outLink !== DEVICE_LINK && { destination }) };
   return [
-    { family, inLink, outLink, source, destination, ...only },
+    { family, inLink, outLink, ...ends, ...only },
     ...(isReplyDropped ? [{ family, inLink: outLink, outLink: inLink, isReply: true }] : []),
   ];
 }
@@ -74,6 +77,12 @@ function words(...parts: readonly (readonly [before: string, value: string | num
 const networkText = (network: Cidr | undefined): string | undefined =>
   network === undefined || network.prefix === 0 ? undefined : formatCidr(network);
 
+const linkText = (link: string | undefined): string | undefined => link && commandText([link]);
+
+/** The shell removes the double quotes around a plain name, and nft does not need them. */
+const nftName = (link: string | undefined): string | undefined =>
+  link && (/^[a-z][\w.-]*$/i.test(link) ? `"${link}"` : commandText([`"${link}"`]));
+
 const protocolText = ({ protocol, family }: Opening): string | undefined =>
   protocol === "icmp" && family === 6 ? "ipv6-icmp" : protocol;
 
@@ -82,8 +91,8 @@ function nftCommand(opening: Opening, { family, table, name }: ForeignChain): st
   const { ip } = FAMILY[opening.family];
   return words(
     ["nft insert rule ", `${family} ${table} ${name}`],
-    ["iifname ", inLink && `"${inLink}"`],
-    ["oifname ", outLink && `"${outLink}"`],
+    ["iifname ", nftName(inLink)],
+    ["oifname ", nftName(outLink)],
     [`${ip} saddr `, networkText(opening.source)],
     [`${ip} daddr `, networkText(opening.destination)],
     port === undefined ? ["meta l4proto ", protocolText(opening)] : [`${opening.protocol} dport `, port],
@@ -95,8 +104,8 @@ function nftCommand(opening: Opening, { family, table, name }: ForeignChain): st
 function iptablesCommand(opening: Opening, { tool, family, name }: ForeignChain): string {
   return words(
     [`${tool.replace("ip", family)} -I `, name],
-    ["-i ", opening.inLink],
-    ["-o ", opening.outLink],
+    ["-i ", linkText(opening.inLink)],
+    ["-o ", linkText(opening.outLink)],
     ["-s ", networkText(opening.source)],
     ["-d ", networkText(opening.destination)],
     ["-p ", protocolText(opening)],
@@ -109,8 +118,8 @@ function iptablesCommand(opening: Opening, { tool, family, name }: ForeignChain)
 function ufwCommand({ inLink, outLink, source, destination, protocol, port }: Opening): string {
   return words(
     ["ufw ", inLink === undefined || outLink === undefined ? "allow" : "route allow"],
-    ["in on ", inLink],
-    ["out on ", outLink],
+    ["in on ", linkText(inLink)],
+    ["out on ", linkText(outLink)],
     ["proto ", port === undefined ? undefined : protocol],
     ["from ", networkText(source) ?? "any"],
     ["to ", networkText(destination) ?? "any"],
@@ -128,7 +137,7 @@ function firewalldCommands(opening: Opening): string[] {
   const zoneOf = (link: string): string =>
     link.startsWith("arx-")
       ? "arctic"
-      : `$(firewall-cmd --get-zone-of-interface ${link} 2>/dev/null || firewall-cmd --get-default-zone)`;
+      : `$(firewall-cmd --get-zone-of-interface ${linkText(link)} 2>/dev/null || firewall-cmd --get-default-zone)`;
   const [veth, policy] = inLink.startsWith("arx-") ? [inLink, "from-arctic"] : [outLink, "to-arctic"];
   const rule = words(
     ["rule family=ipv", family],
@@ -145,7 +154,7 @@ function firewalldCommands(opening: Opening): string[] {
     // zone implicitly.
     ...[inLink, outLink]
       .filter((link) => !link.startsWith("arx-"))
-      .map((link) => change(`--zone ${zoneOf(link)} --add-interface ${link}`)),
+      .map((link) => change(`--zone ${zoneOf(link)} --add-interface ${linkText(link)}`)),
     change(`--new-policy ${policy}`),
     ...zones.map((zone) => change(`--policy ${policy} ${zone}`)),
     `${change(`--policy ${policy} --add-rich-rule '${rule}'`)} && ${reload}`,

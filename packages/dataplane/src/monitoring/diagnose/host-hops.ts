@@ -1,4 +1,4 @@
-import { fault, faultText } from "@arctic/core/faults";
+import { type Advice, fault, faultAdvice, faultText, wordsOf } from "@arctic/core/faults";
 import { type Cidr, formatAddress, type IpAddress, single } from "../../base/addresses/cidr.ts";
 import type { Runner } from "../../base/linux/runner.ts";
 import type { Hop, TraceRequest } from "../../plan/contract/inspection.ts";
@@ -88,7 +88,7 @@ function firewallHop(
   const passage = passageOf(chains, probe);
   if (passage.type === "dropped") {
     const drop = dropFacts(passage.chain, chains, forwardOpenings(probe, chains, { protocol, port }));
-    return failing(name, faultText(fault("firewall_drops", { cause: "traced_flow", ...direction, ...drop })));
+    return failing(name, faultAdvice(fault("firewall_drops", { cause: "traced_flow", ...direction, ...drop })));
   }
   if (passage.type === "passes") {
     const way = `from ${links.inLink ?? "this host"} to ${links.outLink ?? "this host"}`;
@@ -108,8 +108,16 @@ async function routeOf(runner: Runner, packet: readonly string[]): Promise<Route
   return { link: / dev (\S+)/.exec(stdout)?.[1], isLocal: stdout.startsWith("local "), error: stderr.trim() };
 }
 
-export const failing = (name: Hop["name"], text: string): Hop => ({ name, status: "failing", text });
+export const failing = (name: Hop["name"], said: string | Advice): Hop => ({
+  name,
+  status: "failing",
+  ...wordsOf(said),
+});
 
 export const ok = (name: Hop["name"], text: string): Hop => ({ name, status: "ok", text });
 
-export const unknown = (name: Hop["name"], text: string): Hop => ({ name, status: "unknown", text });
+export const unknown = (name: Hop["name"], said: string | Advice): Hop => ({
+  name,
+  status: "unknown",
+  ...wordsOf(said),
+});

@@ -1,3 +1,4 @@
+import { type Advice, faultAdvice, reworded } from "@arctic/core/faults";
 import { PROTOCOLS } from "@arctic/core/match";
 import { formatAddress, type IpAddress, isInCidr, networkOf, parseAddress } from "../../base/addresses/cidr.ts";
 import type { ProbeOutcome } from "../../pegasus/contract.ts";
@@ -15,18 +16,12 @@ import { joinsNetworks } from "../../plan/contract/legs.ts";
 import type { NetworkPlan, Observation, PlanService } from "../../plan/contract/plan.ts";
 import { atThisSite, RouteTable, type RouteTableInput } from "../../plan/contract/route-table.ts";
 import type { DesiredTunnel } from "../../plan/desired/desired.ts";
-import { type HostInfo, uplinksOf } from "../../plan/desired/host-info.ts";
+import { uplinksOf } from "../../plan/desired/host-info.ts";
 import { isForeignLink } from "../../plan/desired/host-links.ts";
 import { serviceLinkName } from "../../plan/desired/names.ts";
 import { isPlain } from "../../plan/desired/plain-networks.ts";
 import { tunnelBytes } from "../../plan/desired/tunnel.ts";
-import {
-  clientRouteHop,
-  type DestinationContext,
-  destinationHop,
-  routeBackText,
-  serverRouteHop,
-} from "./endpoint-hops.ts";
+import { clientRouteHop, type DestinationContext, destinationHop, serverRouteHop } from "./endpoint-hops.ts";
 import {
   type Client,
   entryHop,
@@ -40,13 +35,13 @@ import {
 } from "./host-hops.ts";
 
 /** The host's state and the probes that a trace uses. */
-export interface TraceContext extends HostContext, DestinationContext, Pick<HostInfo, "links" | "routes"> {
+export interface TraceContext extends HostContext, DestinationContext {
   readonly plan: NetworkPlan;
   readonly routing: RouteTableInput;
   readonly observation: Observation;
   readonly tunnel?: DesiredTunnel | undefined;
   /** The reasons why this host cannot carry this kind of traffic for the service. */
-  readonly faults: (service: PlanService, part: "tcp" | "tunnel" | "exit") => readonly string[];
+  readonly faults: (service: PlanService, part: "tcp" | "tunnel" | "exit") => readonly Advice[];
   readonly probe: (peerId: string, request: OpenRequest) => Promise<ProbeOutcome>;
 }
 
@@ -98,7 +93,7 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
     const [hops, bypass] = await Promise.all([
       verdict.type === "carried"
         ? entryHops(service, connection, client, verdict, context)
-        : [failing("entry", verdict.reason)],
+        : [failing("entry", faultAdvice(verdict))],
       isTested ? clientRouteHop(connection, verdict.isProxied, context) : undefined,
     ]);
     return {
@@ -114,7 +109,7 @@ export async function traceHere(request: TraceRequest, context: TraceContext): P
     const hops = await entryHops(named, connection, onInterface, way, context);
     return { ...from, service_id: named.service_id, hops: [ok("service", taken), ...hops] };
   }
-  const reason = verdict.type === "carried" ? `${leg?.name} takes it instead` : verdict.reason;
+  const reason = verdict.type === "carried" ? `${leg?.name} takes it instead` : faultAdvice(verdict);
   return { ...from, hops: [failing("service", reason)] };
 }
 
@@ -129,7 +124,7 @@ function withClientRoute(hops: readonly Hop[], bypass: Hop | undefined): readonl
   const [entry, ...rest] = hops;
   if (bypass === undefined || entry === undefined || entry.status === "failing") return hops;
   if (bypass.status === "failing") return [bypass];
-  return [entry.status === "ok" ? bypass : { ...entry, text: `${entry.text}; also, ${bypass.text}` }, ...rest];
+  return [entry.status === "ok" ? bypass : reworded(bypass, (found) => `${entry.text}; also, ${found}`), ...rest];
 }
 
 /** Returns the given client, or else this host's own addresses, with LAN addresses first. */
@@ -212,7 +207,7 @@ export function hopsOfProbe(
   client?: IpAddress,
 ): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
-  const ifSilent = `is the host up, and do its answers lead back to ${exit}?${client ? ` If they go through another router (an asymmetric route), ${routeBackText(client, exit)}` : ""}`;
+  const ifSilent = `is the host up, and do its answers lead back to ${exit}?${client ? ` If they go through another router (an asymmetric route), give that router a route to ${formatAddress(client)} via ${exit}, or masquerade the network` : ""}`;
   if (outcome.type === "no_link")
     return [
       failing("link", `no link to ${exit}: ${outcome.reason}. TCP must pass to its Pegasus port (61000 by default)`),

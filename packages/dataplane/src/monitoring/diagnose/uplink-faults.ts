@@ -1,3 +1,4 @@
+import { reworded } from "@arctic/core/faults";
 import type { Inspection, Trace } from "../../plan/contract/inspection.ts";
 import type { UplinkObservation } from "../../plan/contract/uplinks.ts";
 
@@ -8,7 +9,7 @@ export function withUplinks(trace: Trace, uplinks: readonly UplinkObservation[] 
   if (uplinks.length === 0) return trace;
   const all = uplinks.map(uplinkText).join("; ");
   const hops = trace.hops.map((hop) =>
-    hop.name === "link" || hop.name === "tunnel" ? { ...hop, text: `${hop.text}. Uplinks: ${all}` } : hop,
+    hop.name === "link" || hop.name === "tunnel" ? reworded(hop, (found) => `${found}. Uplinks: ${all}`) : hop,
   );
   return { ...trace, hops };
 }

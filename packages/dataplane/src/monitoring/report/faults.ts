@@ -1,4 +1,4 @@
-import { type Fault, fault } from "@arctic/core/faults";
+import { type Fault, fault, faultKey } from "@arctic/core/faults";
 import { EXCESS_FAULTS_TIMING } from "../../base/timing/report.ts";
 import { ATTEMPT_RATE, type ExcessClient } from "../../plan/contract/excess.ts";
 import { type HostFault, type HostFaultCode, hostFaultOf } from "../../plan/contract/inspection.ts";
@@ -13,7 +13,9 @@ export function faultsFrom(observed: Observed): HostFault[] {
   const { plan, kernel, conflicts } = observed;
   const live = legsOf(plan).filter(({ refuse }) => refuse === undefined);
   const paths = pathFaults(observed);
-  const ofHost = [...(live.length === 0 ? [] : componentFaults(observed, paths)), kernel.deviceFault, ...conflicts];
+  // The legs of rules share their firewall's faults.
+  const distinct = new Map(conflicts.map((one) => [faultKey(one), one])).values();
+  const ofHost = [...(live.length === 0 ? [] : componentFaults(observed, paths)), kernel.deviceFault, ...distinct];
   return [
     ...ofHost.flatMap((found) => (found === undefined ? [] : hostFaultOf(found))),
     ...ruleLegFaults(observed, live),

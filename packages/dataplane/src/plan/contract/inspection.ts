@@ -29,6 +29,12 @@ const hopSchema = z.strictObject({
   status: z.enum(["ok", "failing", "unknown"]),
   /** The finding and, after a failure, the remedy. */
   text: z.string(),
+  /** The parts of a text that names commands. */
+  summary: z.string().optional(),
+  remedies: z
+    .array(z.object({ purpose: z.string(), host: z.string().optional(), argv: z.array(z.string()).readonly() }))
+    .readonly()
+    .optional(),
 });
 export type Hop = z.infer<typeof hopSchema>;
 
@@ -72,6 +78,8 @@ export const FAULT_CODES = [
   "peer_behind_vpn",
   "routing_loop",
   "replies_lost",
+  "router_route_missing",
+  "network_unanswered",
   "devices_failed",
   "device_port_closed",
   "table_nearly_full",

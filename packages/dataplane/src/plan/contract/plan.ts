@@ -157,6 +157,8 @@ const planAccess = z.strictObject({
        * addresses.
        */
       twin_addresses: z.array(address).optional(),
+      /** Present if this host is the network's only gateway, and stands beside its router: the routes that the router needs. */
+      router_routes: z.array(cidr).optional(),
     }),
   ),
   /**

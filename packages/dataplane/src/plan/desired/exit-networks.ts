@@ -122,7 +122,11 @@ export interface Losses {
 
 /** The networks that this host cannot serve. @param remembered from {@link exitNetworksFrom}. */
 export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: HostInfo, config: HostConfig): Losses {
-  const unrouted = unroutedNetworks(table, host);
+  const unanswered = new Map(host.unansweredNetworks?.map((facts) => [facts.destination, facts]));
+  const unrouted = [
+    ...table.networks.map(({ real }) => real).filter((real) => unanswered.has(formatCidr(real))),
+    ...unroutedNetworks(table, host),
+  ];
   const guarded = distinct([...remembered, ...unrouted]);
   const own = new Prefixes(guarded);
   const connected = Map.groupBy(connectedNetworksOf(host.links), ({ network }) => formatCidr(network));
@@ -136,6 +140,8 @@ export function lossesOf(table: RouteTable, remembered: readonly Cidr[], host: H
     if (links.length > 0) return linkLoss(links);
     const isPartlyRouted = unrouted.includes(destination) && routes.some((one) => overlaps(one.network, network));
     if (routed.has(text) || isPartlyRouted) return undefined;
+    const facts = unanswered.get(text);
+    if (facts !== undefined) return fault("no_route", { cause: "unanswered", ...facts });
     const cause = remembered.some((one) => formatCidr(one) === text) ? "lost" : "absent";
     return fault("no_route", { cause, destination: text });
   };

@@ -74,6 +74,10 @@ export interface HostInfo {
   readonly exitReports: ExitReports;
   /** The networks that this host leaves to their other gateways. */
   readonly yieldedNetworks?: ReadonlySet<string> | undefined;
+  /** The networks that do not seem to lie behind the router, although only the default route leads to them. */
+  readonly unansweredNetworks?:
+    | readonly Readonly<Record<"destination" | "network" | "lan" | "router", string>>[]
+    | undefined;
   /** The interfaces that are configured as uplinks, from best to worst. */
   readonly uplinks?: readonly string[] | undefined;
   /** The addresses at which other programs have UDP port 53. Read only if the plan has a resolver. */
