@@ -33,7 +33,8 @@ export { ENROLMENT_TYPES, hasPeople } from "./history/people.ts";
 export { SCOPE_BY_TYPE, serviceSubjectsOf, subjectsOf } from "./history/subjects.ts";
 export { legNameInto, networkEntries, serviceIdsInto } from "./host-plan/network-legs.ts";
 export { gatewaysIn, isApproved, planFromRegistry } from "./host-plan/plan-from-registry.ts";
-export { addressSeenFrom, hasNames, nameRecordsOf, needsResolvers } from "./host-plan/plan-resolver.ts";
+export { addressSeenFrom, nameRecordsOf } from "./host-plan/plan-resolver.ts";
+export { hasNames } from "./names/resolver-users.ts";
 export { serviceEffects } from "./plan/service-effects.ts";
 export { clientNames } from "./records/client-names.ts";
 export {

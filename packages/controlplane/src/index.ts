@@ -42,6 +42,7 @@ export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text
 export { differenceOf, effects, NO_EFFECTS, type Surroundings } from "./plan/effects.ts";
 export { apply, diff, diffToStored, isChanging, type Step, selectorsIn, subjectAfter } from "./plan/planner.ts";
 export { deviceRenaming, rulesNamingDevice, withGroupRenamed } from "./plan/renames.ts";
+export { renumbering } from "./plan/renumbering.ts";
 export {
   narrowedRuleText,
   revocationText,

@@ -3,10 +3,12 @@ import { existsSync, rmSync } from "node:fs";
 import { basename } from "node:path";
 import type { DeviceWithTunnel } from "@arctic/client";
 import { deviceFile, deviceFileName, isUsableFileName, reachText } from "@arctic/controlplane";
+import { wireguardPublicKey } from "@arctic/core/access";
+import { commandText } from "@arctic/core/faults";
 import { messageOf } from "@arctic/core/internal/base";
 import { environmentOf } from "../host/environment.ts";
 import { EXIT, Failure, usageFailure } from "../host/failure.ts";
-import { replacePrivate, writeNew } from "../host/files.ts";
+import { readText, replacePrivate, writeNew } from "../host/files.ts";
 import { mayHaveSucceeded, withNextStep } from "../session/write-outcome.ts";
 import { say } from "../view/output.ts";
 import { printOrRescue, rescueSecret } from "../view/rescue-secret.ts";
@@ -18,7 +20,9 @@ export interface Delivery {
   readonly name: string;
   /** Present if this command has generated the device's key. */
   readonly privateKey: string | undefined;
-  /** The file to create. Without it, the file goes to stdout. */
+  /** The key of a device that has a file already, and keeps that key. */
+  readonly keptKey?: string | undefined;
+  /** The file to create, or the device's present file. Without it, the file goes to stdout. */
   readonly out: string | undefined;
   /**
    * Records the file as handed over. Absent if the command only shows the file and the device keeps its existing file.
@@ -35,10 +39,11 @@ export interface Delivery {
  */
 export async function handOver<T extends DeviceWithTunnel>(delivery: Delivery, request: () => Promise<T>): Promise<T> {
   const { name, privateKey, out } = delivery;
+  const keyInPlace = out === undefined ? undefined : privateKeyIn(out, delivery.keptKey);
   const keyOnly = privateKey === undefined ? "" : `[Interface]\nPrivateKey = ${privateKey}\n`;
   const keepKey = () => (out === undefined ? rescueSecret(keyOnly) : `The private key is saved in ${out}.`);
   const remedy = `For the rest of the file: arctic devices get ${name}`;
-  if (out !== undefined) {
+  if (out !== undefined && keyInPlace === undefined) {
     if (existsSync(out)) throw usageFailure(`${out} exists already.`, "Specify a new file. Nothing was changed.");
     writeNew(out, keyOnly, 0o600, "the device's file");
   }
@@ -46,13 +51,13 @@ export async function handOver<T extends DeviceWithTunnel>(delivery: Delivery, r
   const device = await request().catch((error: unknown) => {
     if (privateKey !== undefined && mayHaveSucceeded(error))
       throw withNextStep(error, `The device may have the new key: see arctic history. ${keepKey()} ${remedy}`);
-    if (out !== undefined) rmSync(out, { force: true });
+    if (out !== undefined && keyInPlace === undefined) rmSync(out, { force: true });
     throw error;
   });
 
   let file: string | undefined;
   try {
-    file = deviceFile(device, privateKey);
+    file = deviceFile(device, privateKey ?? keyInPlace);
     if (file !== undefined && out !== undefined) replacePrivate(out, file, "the device's file");
   } catch (error) {
     throw new Failure(EXIT.partial, "IO", `the device ${name} is saved, but its file is not: ${messageOf(error)}`, {
@@ -60,12 +65,20 @@ export async function handOver<T extends DeviceWithTunnel>(delivery: Delivery, r
     });
   }
   if (file === undefined) say(`Warning: the file is incomplete until the gateway serves devices. ${remedy}`);
-  show(delivery, device, file ?? keyOnly);
+  show(delivery, device, file ?? keyOnly, keyInPlace !== undefined);
   if (file !== undefined) await recordAndCheck(delivery, device);
   return device;
 }
 
-function show({ name, privateKey, out, print, showsQrCode }: Delivery, device: DeviceWithTunnel, file: string): void {
+/** Returns the private key in a file, if it belongs to this public key. */
+function privateKeyIn(path: string, publicKey: string | undefined): string | undefined {
+  if (publicKey === undefined || !existsSync(path)) return undefined;
+  const key = /^\s*PrivateKey\s*=\s*([\w+/]{43}=)/im.exec(readText(path, "the device's file"))?.[1];
+  return key && wireguardPublicKey(Buffer.from(key, "base64")) === publicKey ? key : undefined;
+}
+
+function show(delivery: Delivery, device: DeviceWithTunnel, file: string, isRenewed: boolean): void {
+  const { name, privateKey, out, print, showsQrCode, keptKey, record } = delivery;
   const printFile = () => print({ ...device, file: file || undefined }, file.trimEnd());
   if (out === undefined && privateKey === undefined) printFile();
   else if (out === undefined) {
@@ -76,9 +89,33 @@ function show({ name, privateKey, out, print, showsQrCode }: Delivery, device: D
     if (showsQrCode && device.tunnel !== undefined) say(qrCodeOf(file, { columns, rows, hasColor }));
   }
   if (privateKey !== undefined) say("The private key is stored nowhere else, and is not shown again.");
-  else if (out !== undefined) say("The file lacks the private key: add the device's PrivateKey line to it.");
   say(oneLine(device.problem === undefined ? reachText(device) : `Warning: ${device.problem}`));
-  if (out !== undefined) print(device, oneLine(`Wrote ${out}. On the device: wg-quick up ${pathOnDevice(name, out)}`));
+  if (out === undefined) {
+    if (keptKey !== undefined && record !== undefined) say(renewalText(name));
+  } else if (privateKey !== undefined || isRenewed) {
+    const path = pathOnDevice(name, out);
+    const steps = (isRenewed ? ["down", "up"] : ["up"]).map((verb) => ["wg-quick", verb, path]);
+    print(device, oneLine(`Wrote ${out}. On the device: ${steps.map(commandText).join("; ")}`));
+  } else {
+    const next =
+      keptKey === undefined
+        ? "It lacks the private key: add the device's PrivateKey line before you use it."
+        : renewalText(name);
+    print(device, `${oneLine(`Wrote ${out}.`)} ${next}`);
+  }
+}
+
+/** wg-quick accepts a file without a key, and would send all DNS queries into a tunnel that cannot work. */
+function renewalText(name: string): string {
+  const present = deviceFileName(name);
+  const fresh = present.replace(/conf$/, "new");
+  return [
+    `The file lacks the private key, which stays on the device. With wg-quick, save the file beside ${present} as ${fresh}, and run:`,
+    `    wg-quick down ./${present}`,
+    `    grep PrivateKey ${present} | sed -i '/^.Interface/r /dev/stdin' ${fresh} && mv ${fresh} ${present}`,
+    `    wg-quick up ./${present}`,
+    "In a WireGuard app, edit the tunnel, and replace everything but its private key.",
+  ].join("\n");
 }
 
 /**

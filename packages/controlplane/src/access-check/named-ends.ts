@@ -15,8 +15,9 @@ import { withoutClusterDomain } from "@arctic/core/internal";
 import { Refusal } from "../base/refusal.ts";
 import { knownDevicesOf } from "../devices/enrolled.ts";
 import { gatewaysIn } from "../host-plan/plan-from-registry.ts";
-import { type NameRecord, nameRecordsOf, needsResolvers } from "../host-plan/plan-resolver.ts";
+import { type NameRecord, nameRecordsOf } from "../host-plan/plan-resolver.ts";
 import { located } from "../names/forwarding.ts";
+import { hasNames, servesDevicesNames } from "../names/resolver-users.ts";
 import { bodyOf, liveServices } from "../records/live-services.ts";
 import type { RecordView } from "../records/view.ts";
 import { type ConnectionEnd, endAt } from "./device-ends.ts";
@@ -140,7 +141,7 @@ export function resolverVerdict(
   const { name, problem } = gatewaysIn(peer.planSource())(gateway);
   const refused = (text: string) =>
     lan?.device === undefined || policy.access.check(traffic).rules.length > 0 ? undefined : { isAllowed: false, text };
-  if (!needsResolvers(policy))
+  if (!hasNames(policy) && !(lan?.device !== undefined && servesDevicesNames(policy, gateway)))
     return refused(
       `${name} runs no resolver, because the cluster has no names: add a server with arctic names add NAME ADDRESS`,
     );

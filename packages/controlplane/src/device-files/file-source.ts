@@ -1,10 +1,10 @@
 /** Collects what the files of devices follow from, for the present policy or for the policy after a change. */
 
 import type { PeerId } from "@arctic/core";
-import type { AnyDevice, Delegation, Device, DeviceSettings, Failover, ForwardedDomain } from "@arctic/core/access";
+import type { AnyDevice, Delegation, DeviceSettings, Failover, ForwardedDomain } from "@arctic/core/access";
 import { type Access, failoverOf } from "@arctic/core/access";
 import { memoized } from "@arctic/core/internal/base";
-import { hasNames, hasResolverInFile } from "../host-plan/plan-resolver.ts";
+import { getsResolver, type ResolverPolicy } from "../names/resolver-users.ts";
 import { announcedKeysOf, deviceServiceOf } from "../records/device-service.ts";
 import { gatewayReportOf } from "../records/gateway-record.ts";
 import { parseHostPort } from "../records/host-port.ts";
@@ -22,6 +22,9 @@ interface PolicyView {
 }
 
 export function fileSourceOf(peer: RecordView, policy: PolicyView, range: string | undefined): FileSource {
+  const { access, allDevices, deviceDefaults, domains } = policy;
+  const issuedFileOf: ResolverPolicy["issuedFileOf"] = (device) => peer.policy.issuedFileOf(device);
+  const withFiles = { access, allDevices, deviceDefaults, domains, issuedFileOf };
   return {
     access: policy.access,
     devices: policy.allDevices,
@@ -29,13 +32,8 @@ export function fileSourceOf(peer: RecordView, policy: PolicyView, range: string
     range,
     enrolledRange: policy.delegation?.range,
     gatewayOf: memoized((id: PeerId) => gatewayOf(peer, policy, id)),
-    resolverDomainOf: (device) => (usesResolver(peer, policy, device) ? policy.clusterDomain : undefined),
+    resolverDomainOf: (device) => (getsResolver(withFiles, device) ? policy.clusterDomain : undefined),
   };
-}
-
-/** Whether a device's file names its gateway's resolver by default. */
-function usesResolver(peer: RecordView, policy: PolicyView, device: Device): boolean {
-  return hasNames(policy) || hasResolverInFile(peer.policy, device);
 }
 
 function gatewayOf(peer: RecordView, policy: PolicyView, id: PeerId): DeviceGateway | undefined {

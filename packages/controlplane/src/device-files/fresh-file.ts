@@ -13,7 +13,7 @@ import {
 import type { Cidr } from "@arctic/core/cidr";
 import { memoized } from "@arctic/core/internal/base";
 import { hostPortText, parseHostPort } from "../records/host-port.ts";
-import { cidrsFrom, isPublic, outermost, subtract, summaryOf } from "./routes.ts";
+import { blocksWithout, cidrsFrom, isPublic, outermost, subtract, summaryOf } from "./routes.ts";
 
 /** A gateway that serves devices. */
 export interface DeviceGateway {
@@ -170,15 +170,23 @@ function freshFile(source: Shared, device: Device, otherSides: readonly Selectio
   const endpoint = endpointOf(device, defaults, gateway);
   const connected = connectedAddresses(device, otherSides);
   const networks = networksToRoute(source.networksAt(device.peer_id), device, connected);
-  const endpoints = endpointAddresses(hostOf(endpoint), gateway, networks);
-  const given = cidrsFrom(device.routes ?? defaults.routes ?? []);
-  const wanted =
-    given.length > 0
-      ? given
-      : [...networks.map((one) => source.summaryOf(one, endpoints)), ...otherSides.flatMap(internetRoutes)];
-  const isFullTunnel = wanted.some(({ prefix }) => prefix === 0);
   const clusterDomain = source.resolverDomainOf?.(device);
   const dns = device.dns ?? defaults.dns ?? (clusterDomain === undefined ? [] : [DEVICE_RESOLVER_ADDRESS]);
+  const given = cidrsFrom(device.routes ?? defaults.routes ?? []);
+  // A whole block may cover the local network's resolver, or the other LANs of a router.
+  const hasBlocks = given.length === 0 && dns[0] === DEVICE_RESOLVER_ADDRESS && lansBehind(device).length === 0;
+  const host = hostOf(endpoint);
+  // A public name stands for a private address only within the gateway's own subnet, whose route is more specific.
+  const endpoints = endpointAddresses(host, gateway, networks).filter(
+    (address) => !hasBlocks || isPrivateHost(host) || isPublic(address),
+  );
+  const derived = () => [
+    ...(hasBlocks ? blocksWithout(endpoints) : []),
+    ...networks.map((one) => source.summaryOf(one, endpoints)),
+    ...otherSides.flatMap(internetRoutes),
+  ];
+  const wanted = given.length > 0 ? given : derived();
+  const isFullTunnel = wanted.some(({ prefix }) => prefix === 0);
   const ownResolver = hostRoutes(dns.filter((address) => address === DEVICE_RESOLVER_ADDRESS));
   const ownDomains = ownResolver.length > 0 && clusterDomain !== undefined ? [clusterDomain] : [];
   const mtu = device.mtu ?? defaults.mtu ?? DEFAULT_DEVICE_MTU;

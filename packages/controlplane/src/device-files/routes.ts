@@ -50,6 +50,11 @@ export function summaryOf(network: Cidr, endpoints: readonly Cidr[]): Cidr {
   return route;
 }
 
+/** Returns the private blocks that can be routed as a whole, so that a later LAN needs no new file. */
+export function blocksWithout(endpoints: readonly Cidr[]): Cidr[] {
+  return PRIVATE_BLOCKS.filter((block) => !endpoints.some((endpoint) => contains(block, endpoint)));
+}
+
 /** Whether a device inside the network keeps its own subnet, because every route that overlaps the network is wider. */
 export function yieldsTo(routes: readonly Cidr[], network: Cidr): boolean {
   return !canBeLocal(network) || !routes.some((route) => contains(network, route));

@@ -5,8 +5,6 @@ import {
   type Access,
   atItsSite,
   DEFAULT_CLUSTER_DOMAIN,
-  DEVICE_RESOLVER_ADDRESS,
-  type Device,
   type ForwardedDomain,
   type Gateways,
   overlaps,
@@ -25,12 +23,15 @@ import {
   located,
   mappingOffsetOf,
 } from "../names/forwarding.ts";
+import { hasNames, servesDevicesNames } from "../names/resolver-users.ts";
 import { dnsNameOf } from "../names/selectors.ts";
 
 /** The parts of the policy that names depend on. */
 export interface NamesPolicy
   extends Pick<Policy, "access">,
-    Partial<Pick<Policy, "clusterDomain" | "devices" | "allDevices" | "issuedFileOf" | "delegation">> {
+    Partial<
+      Pick<Policy, "clusterDomain" | "devices" | "allDevices" | "deviceDefaults" | "issuedFileOf" | "delegation">
+    > {
   readonly domains?: readonly ForwardedDomain[];
 }
 
@@ -39,26 +40,6 @@ export interface NameRecord {
   readonly name: string;
   readonly type: "server" | "device" | "gateway";
   readonly addresses: readonly Located[];
-}
-
-/** Whether the cluster has a named server or a forwarded domain. */
-export function hasNames({ access, domains = [] }: Pick<NamesPolicy, "access" | "domains">): boolean {
-  return access.servers.length > 0 || domains.length > 0;
-}
-
-/** Whether the file that a device was given names its gateway's resolver. */
-export function hasResolverInFile(policy: NamesPolicy, device: Device): boolean {
-  return policy.issuedFileOf?.(device)?.dns.includes(DEVICE_RESOLVER_ADDRESS) === true;
-}
-
-/**
- * Whether the gateways run their resolvers. They keep running after the last name is deleted for as long as a device's
- * file names them, because that device would otherwise resolve nothing.
- */
-export function needsResolvers(policy: NamesPolicy): boolean {
-  return (
-    hasNames(policy) || (policy.allDevices ?? policy.devices ?? []).some((device) => hasResolverInFile(policy, device))
-  );
 }
 
 /**
@@ -92,23 +73,24 @@ export function addressSeenFrom(self: PeerId, { address, lan }: Located): string
 }
 
 /** The agent computes its plan every second, and a cluster may have thousands of names and devices. */
-const needByPolicy = new WeakMap<NamesPolicy, boolean>();
 const lastByPolicy = new WeakMap<NamesPolicy, { readonly key: string; readonly plan: PlanResolver }>();
 
-/** Returns the resolver's part of a host's plan, or undefined if the cluster needs no resolvers and this one has not started. */
+/** Returns the resolver's part of a host's plan, or undefined if no client needs it. Without names, it starts only for devices. */
 export function planResolver(
   policy: NamesPolicy,
   self: PeerId,
   gateways: Gateways,
   hasStarted = false,
 ): PlanResolver | undefined {
-  const isNeeded = needByPolicy.get(policy) ?? needsResolvers(policy);
-  needByPolicy.set(policy, isNeeded);
-  if (!isNeeded && !hasStarted) return undefined;
+  const servesLans = hasStarted || hasNames(policy);
+  if (!servesLans && !servesDevicesNames(policy, self)) return undefined;
   const facts = gatewayIdsOf(policy.access).map((peer) => [gateways(peer).name, gateways(peer).links]);
-  const key = JSON.stringify([self, facts]);
+  const key = JSON.stringify([self, facts, servesLans]);
   const last = lastByPolicy.get(policy);
-  const plan = last?.key === key ? last.plan : derive(policy, self, gateways);
+  const plan =
+    last?.key === key
+      ? last.plan
+      : { ...derive(policy, self, gateways), ...(!servesLans && { only_devices: true as const }) };
   lastByPolicy.set(policy, { key, plan });
   return plan;
 }

@@ -24,8 +24,9 @@ import { endOfRule } from "@arctic/core/internal";
 import { etagOf } from "../changes/conditions.ts";
 import { gatewayFault } from "../changes/devices.ts";
 import { etagFor } from "../changes/items.ts";
-import { addressSeenFrom, nameRecordsOf, needsResolvers } from "../host-plan/plan-resolver.ts";
+import { addressSeenFrom, nameRecordsOf } from "../host-plan/plan-resolver.ts";
 import { addressesByGateway, faultsOfDomain } from "../names/forwarding.ts";
+import { hasNames } from "../names/resolver-users.ts";
 import { clientNames } from "../records/client-names.ts";
 import { announcedKeysOf } from "../records/device-service.ts";
 import { gatewaysWithoutKey, isMember } from "../records/failover-state.ts";
@@ -162,7 +163,7 @@ export function resolversOf(
   policy: Policy,
   gateways: Gateways,
 ): { peer_id: PeerId; name: string; addresses: string[] }[] {
-  if (!needsResolvers(policy)) return [];
+  if (!hasNames(policy)) return [];
   return [...addressesByGateway(policy.access, gateways)]
     .filter(([peer]) => gateways(peer).problem === undefined)
     .map(([peer_id, own]) => ({

@@ -39,10 +39,12 @@ const allows = (rules: Access, source: string, destination: string, port: number
     .rules.length > 0;
 
 describe("a gateway's resolver", () => {
-  test("is off without names, unless a device's file still names it", () => {
+  test("serves only devices before the first name, and only those whose files name it", () => {
     const policy = { access: new Access(NETWORKS, []), devices: [anna] };
     const withFile = (dns: string[]) => ({ ...policy, issuedFileOf: () => ({ dns }) }) as never;
-    expect(planResolver(withFile(["10.3.0.2"]), CLOUD, gateways)).toBeUndefined();
+    expect(planResolver(withFile([]), CLOUD, gateways)).toBeUndefined();
+    expect(planResolver(policy, CLOUD, gateways)).toMatchObject({ only_devices: true });
+    expect(planResolver(policy, OSLO, gateways)).toBeUndefined();
     expect(planResolver(withFile(["198.19.0.53"]), CLOUD, gateways)).toMatchObject({ domain: "arctic.internal" });
   });
 

@@ -1,7 +1,7 @@
 /** This gateway's resolver: remembers that it has started, and lets an operator see its clients and turn it off. */
 
 import { isDeepStrictEqual } from "node:util";
-import { needsResolvers } from "@arctic/controlplane/agent";
+import { hasNames } from "@arctic/controlplane/agent";
 import type { Policy } from "@arctic/core/access";
 import { StoreError } from "@arctic/core/host";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -41,7 +41,7 @@ export function rememberResolver(peer: LocalPeer): void {
     const { policy, metadata, identity } = peer;
     if (seen?.policy === policy && seen.metadata === metadata) return;
     const own = policy.access.networks.filter(({ peer_ids }) => peer_ids.includes(identity.peerId));
-    const isOn = metadata.resolver ? !metadata.resolver.is_off : own.length > 0 && needsResolvers(policy);
+    const isOn = metadata.resolver ? !metadata.resolver.is_off : own.length > 0 && hasNames(policy);
     const present = own.flatMap(({ device, isInternet, cidr }) => (device !== undefined || isInternet ? [] : cidr));
     const lans = [...new Set([...present, ...(metadata.resolver?.lans ?? [])])].slice(0, MAX_LANS);
     try {

@@ -7,9 +7,9 @@ import {
   type ConnectionEnd,
   endAt,
   endsOf,
+  hasNames,
   type NamedEnds,
   namedEndsOf,
-  needsResolvers,
 } from "@arctic/controlplane/agent";
 import { atItsSite } from "@arctic/core/access";
 import { formatAddress, isInCidr, parseAddress } from "@arctic/core/cidr";
@@ -93,8 +93,8 @@ export async function resolverHop(call: Call<"trace">): Promise<Hop> {
 /** @param isRecorded whether the cluster's records have the name */
 async function lookUp(call: Call<"trace">, name: string, isRecorded: boolean): Promise<Lookup> {
   const peer = call.peer();
-  if (!needsResolvers(peer.policy)) {
-    const reason = "the gateways run no resolvers, because the cluster has no named server and no forwarded domain";
+  if (!hasNames(peer.policy)) {
+    const reason = "the cluster has no named server and no forwarded domain";
     return isRecorded
       ? { name, status: "unknown", text: `not tested: ${reason}`, addresses: [] }
       : {

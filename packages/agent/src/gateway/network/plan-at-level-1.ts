@@ -15,7 +15,11 @@ export function planAtLevel1(plan: NetworkPlan): NetworkPlan {
   if (plan.access !== undefined) access.networks = access.networks.map(({ router_routes: _, ...network }) => network);
   if (access.devices !== undefined)
     access.devices = { ...access.devices, peers: access.devices.peers.map(({ keepalive_s: _, ...peer }) => peer) };
-  const { restricted: _, ...resolver } = plan.resolver ?? ({} as NonNullable<NetworkPlan["resolver"]>);
+  const {
+    restricted: _,
+    only_devices: __,
+    ...resolver
+  } = plan.resolver ?? ({} as NonNullable<NetworkPlan["resolver"]>);
   const devices = plan.access?.devices?.peers.flatMap(({ cidrs }) => cidrs) ?? [];
   const keyOf = ({ role, peer_id }: PlanService, source: string | undefined, destination: string | undefined) =>
     `${role} ${peer_id} ${source} ${destination}`;

@@ -42,7 +42,8 @@ export default class DevicesUpdate extends PolicyCommand {
       exclusive: ["public-key"],
     }),
     "new-file": Flags.boolean({
-      summary: "Hand over the current file for the key that the device has. The file lacks the private key.",
+      summary:
+        "Hand over the current file for the key that the device has. It lacks the private key, unless --out names the device's present file.",
     }),
     ...renameFlags,
     ...dryRunFlags,
@@ -76,6 +77,7 @@ export default class DevicesUpdate extends PolicyCommand {
     const delivery: Delivery = {
       name,
       privateKey: keys?.privateKey,
+      keptKey: "public_key" in fields ? undefined : public_key,
       out: flags.out,
       record: isHandedOver ? (device) => client.recordDeviceFile(device) : undefined,
       showsQrCode: outputFormat(flags) === "table",

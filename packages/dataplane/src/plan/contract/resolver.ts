@@ -18,6 +18,8 @@ export const planResolverSchema = z.strictObject({
   endpoints: z.array(fullName).optional(),
   /** The LANs that the resolver has served, and that are no longer networks. */
   former_lans: z.array(z.union([z.cidrv4(), z.cidrv6()])).optional(),
+  /** Present if the resolver serves no LAN. */
+  only_devices: z.literal(true).optional(),
   /** Present if some devices get only public names, and the cluster's `names` that a sign-in needs. */
   restricted: z.strictObject({ clients: z.array(z.cidrv4()), names: z.array(fullName) }).optional(),
   forwards: z.array(

@@ -34,7 +34,11 @@ export interface ResolverAddresses {
 export function resolverAddresses(
   table: RouteTable,
   host: HostInfo,
-  { former_lans: formerLans = [], restricted }: Pick<PlanResolver, "former_lans" | "restricted"> = {},
+  {
+    former_lans: formerLans = [],
+    restricted,
+    only_devices,
+  }: Pick<PlanResolver, "former_lans" | "restricted" | "only_devices"> = {},
   furtherLans: readonly string[] = [],
 ): ResolverAddresses {
   const former = formerLans.flatMap((text) => parseCidr(text) ?? []).map((real) => ({ real, seen: real }));
@@ -55,11 +59,11 @@ export function resolverAddresses(
   const isTaken = ({ address }: LanAddress): boolean =>
     host.dnsListeners?.some((listener) => receivesAt(listener, address)) === true;
   return {
-    served: inLans.filter((own) => !isTaken(own)),
-    taken: inLans.filter(isTaken),
+    served: only_devices ? [] : inLans.filter((own) => !isTaken(own)),
+    taken: only_devices ? [] : inLans.filter(isTaken),
     target: [...inLans, ...all].find(({ address }) => address.family === 4)?.address,
     uplinks,
-    lans,
+    lans: only_devices ? [] : lans,
     restricted: restricted?.clients.flatMap((text) => parseCidr(text) ?? []) ?? [],
   };
 }
