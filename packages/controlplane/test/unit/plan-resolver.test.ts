@@ -43,8 +43,8 @@ describe("a gateway's resolver", () => {
     const policy = { access: new Access(NETWORKS, []), devices: [anna] };
     const withFile = (dns: string[]) => ({ ...policy, issuedFileOf: () => ({ dns }) }) as never;
     expect(planResolver(withFile([]), CLOUD, gateways)).toBeUndefined();
-    expect(planResolver(policy, CLOUD, gateways)).toMatchObject({ only_devices: true });
-    expect(planResolver(policy, OSLO, gateways)).toBeUndefined();
+    expect(planResolver(policy as never, CLOUD, gateways)).toMatchObject({ only_devices: true });
+    expect(planResolver(policy as never, OSLO, gateways)).toBeUndefined();
     expect(planResolver(withFile(["198.19.0.53"]), CLOUD, gateways)).toMatchObject({ domain: "arctic.internal" });
   });
 
@@ -74,11 +74,11 @@ describe("a gateway's resolver", () => {
     const rules = [{ name: "provider", from: ["signing-in"], to: ["10.3.0.9/32"] }];
     const delegation = { issuer: "https://ID.corp.example:8443/realm", gateways: [{ url: "https://203.0.113.5" }] };
     const policy = { access: new Access(networks, rules, [DC, sso]), domains: [CORP], delegation } as never;
-    expect(planResolver(policy, CLOUD, gateways)?.restricted).toEqual({
+    expect(planResolver(policy as never, CLOUD, gateways)?.restricted).toEqual({
       clients: ["10.213.1.1/32"],
       names: ["id.corp.example", "keys.corp.example", "sso.arctic.internal"],
     });
-    expect(planResolver(policy, OSLO, gateways)?.restricted).toBeUndefined();
+    expect(planResolver(policy as never, OSLO, gateways)?.restricted).toBeUndefined();
   });
 
   test("leaves an answer alone if it may mean either of two other sites", () => {

@@ -6,8 +6,10 @@ import { isJsonObject, type JsonObject, type JsonValue, type LiveRecord } from "
 import { compareStamps, type Stamp } from "./change.ts";
 import { isDeletion, stampOf, valueIn } from "./item-record.ts";
 
-/** Beyond this length of JSON, the oldest edits of an item count as edits of all its fields. */
-const MOST_EDITS_CHARS = 2_000;
+/** Beyond this many bytes of JSON, the oldest edits of an item count as edits of all its fields. The largest value still fits a record. */
+const MOST_EDITS_BYTES = 20_000;
+/** The same for the edits that have removed a field, which would otherwise outgrow the value. */
+const MOST_REMOVALS = 50;
 
 /** An object, with the stamp of each field. */
 interface Version {
@@ -45,23 +47,26 @@ export function editOf(records: readonly LiveRecord[], value: JsonValue, stamp: 
       (other) => JSON.stringify(fieldOf(other, field)) === JSON.stringify(fieldOf(value, field)),
     );
   const changed = Object.keys({ ...before.value, ...value }).filter((field) => !isKept(field));
-  return fieldsOf(before.base, new Map([...before.edits, ...changed.map((field) => [field, stamp] as const)]));
+  const edits = new Map([...before.edits, ...changed.map((field) => [field, stamp] as const)]);
+  return fieldsOf({ value, base: before.base, edits });
 }
 
 /** Like {@link mergedValue}, with the fields of a body that holds this value. */
 export function mergedBody(records: readonly LiveRecord[]): { value: JsonValue | undefined; fields: JsonObject } {
   const version = merged(records);
-  return { value: mergedValue(records), fields: version ? fieldsOf(version.base, version.edits) : {} };
+  return { value: mergedValue(records), fields: version ? fieldsOf(version) : {} };
 }
 
-function fieldsOf(oldest: Stamp, edits: Version["edits"]): JsonObject {
+function fieldsOf({ value, base: oldest, edits }: Version): JsonObject {
   const fields: Encoded[] = [];
   let base = oldest;
-  let chars = 0;
+  let bytes = 0;
+  let removals = 0;
   for (const [field, one] of [...edits].sort(([, a], [, b]) => compareStamps(b, a))) {
     const encoded = [one.era, one.at, one.count, field] as const;
-    chars += JSON.stringify(encoded).length;
-    if (chars > MOST_EDITS_CHARS || !field.isWellFormed()) {
+    bytes += new TextEncoder().encode(JSON.stringify(encoded)).length + 1;
+    if (!Object.hasOwn(value, field)) removals += 1;
+    if (bytes > MOST_EDITS_BYTES || removals > MOST_REMOVALS || !field.isWellFormed()) {
       base = one;
       break;
     }

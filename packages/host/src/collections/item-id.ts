@@ -20,7 +20,10 @@ export function recordIdOf(itemId: string): string {
   });
   const id = parts.join("");
   if (id.length > MAX_ID_LENGTH)
-    throw new HostError("value_refused", `the id ${itemId.slice(0, 40)}… is too long: use a shorter one`);
+    throw new HostError(
+      "value_refused",
+      `the id ${itemId.slice(0, 40)}… is too long: it may have ${MAX_ID_LENGTH} letters, digits, ., _ and -, and any other byte counts as three`,
+    );
   return id;
 }
 

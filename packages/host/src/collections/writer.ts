@@ -84,10 +84,10 @@ export class Writer {
     }
   }
 
-  /** Signs the record that an item needs after another device's change, if any. */
+  /** Signs the records that an item needs after another device's change, if any. */
   keepUp(id: string, entries: readonly Entry[], replaced: readonly LiveRecord[]): void {
-    const body = upkeepOf(entries, this.#host.device, replaced);
-    if (body !== undefined) this.#host.aside?.(() => this.#sign(this.#durableKind, id, body));
+    for (const { kind, body } of upkeepOf(entries, this.#host.device, replaced))
+      this.#host.aside?.(() => this.#sign(kind, id, body));
   }
 
   /**

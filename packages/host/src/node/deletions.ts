@@ -24,11 +24,11 @@ export const KEPT = { deletions: 250_000, ranges: 32 };
 const TURN_MS = 500;
 const DELETION_BYTES = 400;
 
-/** Returns the records with a value that a deletion beats. */
-function deletedValuesIn(entries: readonly Entry[]): LiveRecord[] {
-  const records = entries.length < 2 ? [] : ranked(entries).map(({ record }) => record);
-  const first = records.findIndex(isDeletion);
-  return first < 0 ? [] : records.slice(first).filter((record) => !isDeletion(record));
+/** Returns the records with a value that another key's write beats. */
+function beatenValuesIn(entries: readonly Entry[]): LiveRecord[] {
+  return ranked(entries)
+    .slice(1)
+    .flatMap(({ record }) => (isDeletion(record) ? [] : record));
 }
 
 export class Deletions {
@@ -78,10 +78,10 @@ export class Deletions {
     this.#awaitTurn();
   }
 
-  /** Weighs what a new record of the collection leaves behind: its deletion, and the deleted values in the records of other keys. */
+  /** Weighs what a new record of the collection leaves behind: its deletion, and the beaten values in the records of other keys. */
   note(record: LiveRecord, entries: readonly Entry[]): void {
     if (isDeletion(record)) this.#sinceReview += 1;
-    this.#sinceReview += weightOf(deletedValuesIn(entries));
+    this.#sinceReview += weightOf(beatenValuesIn(entries));
     if (this.#sinceReview >= PACKED.from) this.#awaitTurn();
   }
 
@@ -106,13 +106,13 @@ export class Deletions {
     if (pages.length + lists.length > 0) engine.tryFeed({ type: "merge", records: [...pages, ...lists] });
   }
 
-  /** Returns pages for the held deletions. Adds those deletions, all deleted values and the expired pages to the unlisted writes. */
+  /** Returns pages for the held deletions. Adds those deletions, all beaten values and the expired pages to the unlisted writes. */
   #review({ crypto, operator, customerId, now }: Decider): LiveRecord[] {
     const deletions: LiveRecord[] = [];
     const values: LiveRecord[] = [];
     for (const entries of this.#entriesByItem()) {
       deletions.push(...heldIn(entries).filter(isDeletion));
-      values.push(...deletedValuesIn(entries));
+      values.push(...beatenValuesIn(entries));
     }
     const weight = deletions.length + weightOf(values);
     if (weight < PACKED.from) {

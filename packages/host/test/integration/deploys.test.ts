@@ -233,6 +233,19 @@ test("old deletions expire, and no value returns, even if an earlier secret has 
   expect(second.flags.list()).toEqual([]);
 });
 
+test("values that another admin has replaced do not stay", async () => {
+  const first = await start({});
+  const second = await start({ invite: first.invite({ as: "admin" }) });
+  const fill = (value: string) =>
+    Array.from({ length: 100 }, (_, at) => ({ type: "put", id: `${at}`, value }) as const);
+  await first.flags.batch(fill("x".repeat(5_000)));
+  await second.flags.until((items) => items.length === 100);
+  await second.flags.batch(fill("done"));
+  const held = () => JSON.stringify(first.core.node.registry.live("app.flags!")).length;
+  await expect.poll(held, { timeout: 60_000 }).toBeLessThan(200_000);
+  expect(first.flags.list().map(({ value }) => value)).toEqual(Array(100).fill("done"));
+});
+
 test("shared values and invites with terms are refused while an outdated member runs", async () => {
   const secret = createSecret();
   const admin = await start({ secret });

@@ -8,17 +8,19 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import * as z from "zod";
 import { folderForTest, LOOPBACK, openForTest } from "../support/teams.ts";
 
-const collections = { tasks: z.object({ title: z.string(), isDone: z.boolean() }) };
+const schema = z.object({ title: z.string(), isDone: z.boolean() });
+const collections = { tasks: schema };
 const task = { title: "old", isDone: false };
 const DAY_MS = 86_400_000;
 
-async function pair() {
+async function pair(expires = false) {
+  const collections = { tasks: { schema, expires } };
   const folder = folderForTest();
   const anna = await openForTest({ collections, listen: LOOPBACK, store: join(folder, "anna.db") });
   const ben = await openForTest({ collections, invite: anna.invite(), store: join(folder, "ben.db") });
   await ben.tasks.put("a", task);
   await ben.synced();
-  return { anna, ben, folder };
+  return { anna, ben, folder, collections };
 }
 
 it("merges concurrent edits of different fields", async () => {
@@ -30,8 +32,22 @@ it("merges concurrent edits of different fields", async () => {
   for (const team of [anna, ben]) await expect.poll(() => team.tasks.get("a")).toEqual({ title: "new", isDone: true });
 });
 
-it("keeps an edit that a restored device has forgotten", async () => {
-  const { anna, ben, folder } = await pair();
+it("tells apart the edits of 200 fields with long names", async () => {
+  const collections = { links: { schema: z.record(z.string(), z.boolean()), maxBytes: 20_000 } };
+  const anna = await openForTest({ collections, listen: LOOPBACK });
+  const ben = await openForTest({ collections, invite: anna.invite() });
+  const urls = Array.from({ length: 200 }, (_, at) => `https://example.com/${at}/`.padEnd(50, "p"));
+  await anna.links.put("read", { own: false });
+  await ben.links.until((items) => items.length === 1);
+  ben.setOnline(false);
+  await ben.links.put("read", { own: true });
+  await anna.links.put("read", { own: false, ...Object.fromEntries(urls.map((url) => [url, true])) });
+  ben.setOnline(true);
+  await expect.poll(() => Object.values(anna.links.get("read") ?? {}).filter(Boolean).length).toBe(201);
+});
+
+it.each([false, true])("keeps an edit that a restored device has forgotten (expires: %s)", async (expires) => {
+  const { anna, ben, folder, collections } = await pair(expires);
   await ben.backup(join(folder, "backup.db"));
   await ben.tasks.put("a", { ...task, title: "new" });
   await ben.synced();
@@ -44,10 +60,10 @@ it("keeps an edit that a restored device has forgotten", async () => {
     await expect.poll(() => team.tasks.get("a"), { timeout: 30_000 }).toEqual({ title: "new", isDone: true });
 });
 
-it("takes a deleted value out of its writer's record", async () => {
-  const { anna } = await pair();
+it.each(["app.tasks!", "app.tasks"])("takes a deleted value out of its writer's record in %s", async (kind) => {
+  const { anna } = await pair(kind === "app.tasks");
   await anna.tasks.delete("a");
-  await expect.poll(() => JSON.stringify(anna.core.node.registry.live("app.tasks!"))).not.toContain('"title"');
+  await expect.poll(() => JSON.stringify(anna.core.node.registry.live(kind))).not.toContain('"title"');
 });
 
 it.each([0, 1])("deletes an item that has not arrived yet, after %i earlier deletions of its id", async (count) => {
