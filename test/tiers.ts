@@ -111,8 +111,8 @@ export const SLOW_FILES: readonly string[] = [
   "packages/team/test/integration/team.test.ts",
   "test/browser/dashboard.test.ts",
   "test/revocation/revocation.test.ts",
-  "test/system/{quickstart,gateway/gateway,failures/failures,reports/reports,networks/networks}.test.ts",
-  "test/system/manual/{manual,behind-nat,through-branch,headquarters,active-directory}.test.ts",
+  "test/system/{quickstart,gateway/gateway,failures/failures,reports/{reports,advice},networks/networks}.test.ts",
+  "test/system/manual/{manual,beside-routers,through-branch,headquarters,active-directory}.test.ts",
   "packages/dataplane/test/system/{pegasus,uplinks/metered,pegasus/other-user,tempest/first-packets}.test.ts",
 ];
 

@@ -4,20 +4,15 @@ import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { PROBES } from "@arctic/testkit/probes/probes.ts";
 import { expect, test } from "vitest";
 import { eventually, must } from "./support/commands.ts";
+import { FIRST_PAGE_ACTIONS } from "./support/from-first-page.ts";
 import { testPages } from "./support/pages.ts";
-import type { Sites } from "./support/sites.ts";
 
 const SOUTH_PC = "192.168.2.10";
 const FETCH = `curl -sf -m 5 http://${SOUTH_PC}/`;
 const DOWNLOAD = `for i in 1 2 3; do curl -sf -m 20 -o /dev/null http://${SOUTH_PC}:81/large || exit 1; done`;
 
-async function moveFile(sites: Sites, name: string) {
-  await must(sites, "laptop", `umask 077; echo '${await must(sites, "cloud", `cat ${name}`)}' >${name}`);
-}
-
 describeUnlessMissing(await missingForWorld(), "spare machines beside stateful routers", () => {
-  const actions = { "move the file to the laptop": (sites: Sites) => moveFile(sites, "laptop.conf") };
-  const current = testPages([["first-network", "output"]], actions, "spare-machines");
+  const current = testPages([["first-network", "output"]], FIRST_PAGE_ACTIONS, "spare-machines");
   const on = (machine: string, line: string) => must(current(), machine, line);
   const until = (machine: string, line: string) => eventually(current(), machine, line);
   const arctic = (line: string) => on("cloud", `arctic ${line}`);

@@ -89,7 +89,7 @@ export function routerNotes(before: Access, after: Access, gateways: Gateways): 
     const via = addressBesideRouter(lan, gateways);
     if (via === undefined) return [];
     const former = formerByName.get(lan.name);
-    const isNew = former === undefined || addressBesideRouter(former, gateways) !== via;
+    const isNew = former?.cidr !== lan.cidr || addressBesideRouter(former, gateways) !== via;
     const known = new Set(isNew ? [] : routerDestinations(lan.name, before));
     const added = routerDestinations(lan.name, after).filter((destination) => !known.has(destination));
     const isRedirected = usesRemoteInternet(lan.name, after) && (isNew || !usesRemoteInternet(lan.name, before));

@@ -60,6 +60,8 @@ export interface ServiceEnd {
 const WORST_FIRST = ["inactive", "degraded", "active"] as const;
 export const MAX_REPORT_BYTES = 7500;
 const MAX_REASON_CHARS = 600;
+/** Enough for the commands that open a firewall. */
+const MAX_FAULT_CHARS = 2000;
 const MAX_WITHOUT_AGENT = 32;
 
 /**
@@ -148,7 +150,11 @@ function withAllFacts(report: StateReport, faults: readonly Fault[]): StateRepor
 /** Returns the faults that fit into half a record. If some are left out, a final fault says how many. */
 function fittedFaults(all: readonly Fault[]): Fault[] {
   let bytes = 0;
-  const short = (text: string) => text.slice(0, MAX_REASON_CHARS).toWellFormed();
+  const short = (text: string) =>
+    (text.length > MAX_FAULT_CHARS
+      ? `${text.slice(0, MAX_REASON_CHARS)}… arctic doctor has the whole text`
+      : text
+    ).toWellFormed();
   const fitting = all
     .map(({ code, facts }) => ({
       code,

@@ -15,7 +15,7 @@ import { SERVICE_FAULTS } from "./services.ts";
 import { SIGN_IN_FAULTS } from "./sign-in.ts";
 import { type Facts, type FaultTable, lookUp, type Sentence } from "./table.ts";
 
-const SENTENCES = {
+export const SENTENCES = {
   ...AGENT_FAULTS,
   ...CLUSTER_FAULTS,
   ...FIREWALL_FAULTS,

@@ -5,8 +5,14 @@ import { featuresOf } from "../membership/features.ts";
 import { isDeletion, kindsOf } from "./item-record.ts";
 import { PACKED, pageKind, pagesFor, READS_PAGES } from "./packed-deletions.ts";
 
-/** Returns a function that takes the records that become current. It also counts those that the device holds now. */
-export function packerOf(device: Device, collection: string): (records: readonly LiveRecord[]) => void {
+export interface Packer {
+  /** Takes the records that become current. */
+  note(records: readonly LiveRecord[]): void;
+  /** Counts the held deletions again, after the node has dropped its unsaved records. */
+  recount(): void;
+}
+
+export function packerOf(device: Device, collection: string): Packer {
   const kinds = kindsOf(collection).map(({ name }) => name);
   const isOwnDeletion = (record: LiveRecord) =>
     record.owner === device.id && kinds.includes(record.kind) && isDeletion(record);
@@ -20,15 +26,21 @@ export function packerOf(device: Device, collection: string): (records: readonly
       .some(({ peerId }) => featuresOf(device.node, peerId)?.includes(READS_PAGES) === false);
     const deletions = isOutdated ? [] : held();
     // An id that is deleted again and again has one record.
-    count = deletions.length < PACKED.from / 2 ? deletions.length : 0;
-    for (const body of count === 0 ? pagesFor(kinds[0] as string, deletions) : []) {
+    const isFew = deletions.length < PACKED.from / 2;
+    for (const body of isFew ? [] : pagesFor(kinds[0] as string, deletions)) {
       const id = base64urlFromBytes(device.signer().crypto.randomBytes(12));
       device.writes.feed({ type: "write", kind: pageKind.name, id, body });
     }
+    count = isFew ? deletions.length : 0;
   }
 
-  return (records) => {
-    count += records.filter(isOwnDeletion).length;
-    if (count >= PACKED.from) device.engine.aside(pack);
+  return {
+    note(records) {
+      count += records.filter(isOwnDeletion).length;
+      if (count >= PACKED.from && !device.engine.isStoreFailing) device.engine.aside(pack);
+    },
+    recount() {
+      count = held().length;
+    },
   };
 }

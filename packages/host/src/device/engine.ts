@@ -321,7 +321,7 @@ export class Engine {
         for (const { peerId } of heirs.slice(0, DIALLED_HEIRS)) this.#dialNow(peerId);
         isDialling = true;
       }
-      this.#driver.feed({ type: "wake" });
+      if (!this.isStoreFailing) this.#driver.feed({ type: "wake" });
       await sleep(POLL_MS);
       if (hasBacklog(this.node))
         until = Math.min(clock.elapsedMs() + REMOVAL_DELIVERY_MS, startedAt + LONGEST_HAND_OVER_MS);

@@ -39,7 +39,7 @@ export async function openTeamOn<C extends Collections, Listen>(
   const host = collectionHostOf(device, summaries);
   const opened = Object.entries(options.collections).map(([name, collection]) => ({
     name,
-    pack: packerOf(device, name),
+    packer: packerOf(device, name),
     ...openCollection(name, optionsOf(collection), host),
   }));
   const memberListeners = new Listeners();
@@ -47,13 +47,16 @@ export async function openTeamOn<C extends Collections, Listen>(
     onRecords(records) {
       const live = records.filter((record): record is LiveRecord => "body" in record);
       for (const { apply } of opened) apply(live);
-      for (const { pack } of opened) pack(live);
+      for (const { packer } of opened) packer.note(live);
     },
     onMembers(dropped) {
       for (const { review } of opened) review(dropped);
     },
     onReset() {
-      for (const { reload } of opened) reload();
+      for (const { reload, packer } of opened) {
+        reload();
+        packer.recount();
+      }
     },
     onPeers: () => memberListeners.call(),
     onStop() {

@@ -10,6 +10,11 @@ export async function must(sites: Sites, machine: string, line: string): Promise
   return output;
 }
 
+/** Copies a file from one machine's home folder to another's. */
+export async function copyFile(sites: Sites, from: string, name: string, to: string, copy = name): Promise<void> {
+  await must(sites, to, `umask 077; cat >${copy} <<'END'\n${await must(sites, from, `cat ${name}`)}\nEND`);
+}
+
 /** Repeats a command line until it succeeds. */
 export function eventually(sites: Pick<Sites, "run">, machine: string, line: string): Promise<void> {
   return poll(WAIT_LIMIT_MS, async () => {

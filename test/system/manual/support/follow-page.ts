@@ -14,7 +14,7 @@ const TICKET = /\barctic(?:-login)?1:[\w-]{100,}/g;
 const VARYING = [/\b[a-z]+_[0-9A-Z]{26}\b/g, /\b[0-9a-f]{64}\b/g, /(?<![\w/-])[\w-]{43}(?![\w-])/g];
 
 /** The functions that a page calls, by name. */
-export type Actions = Readonly<Record<string, (sites: Sites) => Promise<unknown>>>;
+export type Actions = Readonly<Record<string, (sites: Sites, command?: string) => Promise<unknown>>>;
 
 /** The name of an action that runs without a comment on the page. */
 export const AFTER_EACH_COMMAND = "after each command";
@@ -38,7 +38,7 @@ export async function followPage(sites: Sites, page: string, actions: Actions = 
     parts.push(page.slice(end, index), "```console\n");
     for (const step of session.split(/^(?=[\w-]+ # )/m)) {
       parts.push(await runStep(sites, step, realByShown));
-      await actions[AFTER_EACH_COMMAND]?.(sites);
+      await actions[AFTER_EACH_COMMAND]?.(sites, step.split("\n")[0]);
     }
     parts.push("```");
     end = index + whole.length;

@@ -8,7 +8,7 @@ import { makeSites, moveOperatorToBranch, type Sites } from "./sites.ts";
 const isRecording = process.env.ARCTIC_RECORD !== undefined;
 
 /** The commands of every page must succeed. With "output", they must also print what the page shows. */
-type Page = readonly [name: string, checked: "output" | "exit codes"];
+export type Page = readonly [name: string, checked: "output" | "exit codes", rewrite?: (page: string) => string];
 
 /** The pages that a reader follows on one cluster. */
 export const TOUR: readonly Page[] = [
@@ -37,14 +37,18 @@ export function testPages(pages: readonly Page[], actions?: Actions, layout?: La
   });
   afterAll(() => sites?.destroy());
 
-  test.each(pages)("the commands of %s.md run as written: %s", { timeout: PAGE_LIMIT_MS }, async (name, checked) => {
-    const path = new URL(`../../../../docs/tasks/${name}.md`, import.meta.url);
-    const page = readFileSync(path, "utf8");
-    if (layout === "branch" && name !== pages[0]?.[0]) await moveOperatorToBranch(sites);
-    const seen = await followPage(sites, page, actions);
-    expect(seen).toContain("```console");
-    if (isRecording && (layout === undefined || checked === "output")) writeFileSync(path, seen);
-    else if (checked === "output") expect(wordsOf(seen)).toBe(wordsOf(page));
-  });
+  test.for(pages)(
+    "the commands of %s.md run as written: %s",
+    { timeout: PAGE_LIMIT_MS },
+    async ([name, checked, rewrite]) => {
+      const path = new URL(`../../../../docs/tasks/${name}.md`, import.meta.url);
+      const page = readFileSync(path, "utf8");
+      if (layout === "branch" && name !== pages[0]?.[0]) await moveOperatorToBranch(sites);
+      const seen = await followPage(sites, rewrite?.(page) ?? page, actions);
+      expect(seen).toContain("```console");
+      if (isRecording && (layout === undefined || checked === "output")) writeFileSync(path, seen);
+      else if (checked === "output") expect(wordsOf(seen)).toBe(wordsOf(page));
+    },
+  );
   return () => sites;
 }

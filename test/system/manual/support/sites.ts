@@ -8,7 +8,7 @@ import { useCubic } from "@arctic/testkit/hosts/congestion-control.ts";
 import { makeHosts, type World } from "@arctic/testkit/hosts/world.ts";
 import { placesOf, type Site } from "@arctic/testkit/layouts/layouts.ts";
 import { wireSites } from "@arctic/testkit/layouts/wiring.ts";
-import { prepareSpareMachines, SPARE_MACHINES } from "./spare-machines.ts";
+import { PUBLIC_RESOLVER, prepareSpareMachines, SPARE_MACHINES } from "./spare-machines.ts";
 
 /**
  * The machines of the manual. Each has its own network, host name, /etc, /run and /var/lib, so commands
@@ -23,7 +23,7 @@ const UPLINKS = { "site-a": 1, "site-b": 2, "site-c": 3, "new-host": 4, laptop: 
 const MACHINES = ["internet", ...Object.values(LANS), ...Object.keys(UPLINKS)];
 const BRANCHES = ["site-b", "site-c", "new-host"];
 const routerOf = (branch: string): string => `${branch}-nat`;
-const RUNS_ARCTIC = /^(site-.|new-host|cloud|north|south)$/;
+const GATEWAYS = [...Object.keys(LANS), "new-host"];
 /** An `arctic` command in which a shell would only split the words. */
 const PLAIN_COMMAND = /^arctic( +[\w./:,=@-]+)+$/;
 const HOME = "/run/root";
@@ -33,23 +33,26 @@ const HOME = "/run/root";
  * host that runs the tests.
  */
 const RESOLVCONF = `#!/bin/sh
+[ -e /run/resolv.conf ] || cp /etc/resolv.conf /run/resolv.conf
 rm -f /etc/resolv.conf
-if [ "$1" = -a ]; then cat >/etc/resolv.conf; fi
+if [ "$1" = -a ]; then cat >/etc/resolv.conf; else mv /run/resolv.conf /etc/resolv.conf; fi
 `;
 
-/** Starts and stops the agent as its unit does, with the variables in /etc/default. */
+const READY_EVENTS = { "arctic-dataplane": "dataplane_started", "arctic-agent": "agent.listening" };
+
+/** Starts and stops a program as its unit does, with the variables in /etc/default. */
 const SYSTEMCTL = `#!/bin/bash
-[ "$2" = arctic-agent ] || exit 1
+[ -e /run/$2.pid ] || exit 1
 if [ "$1" != start ]; then
-  pid=$(cat /run/arctic-agent.pid)
+  pid=$(cat /run/$2.pid)
   kill $pid
   while grep -qs '^State:.[^Z]' /proc/$pid/status; do sleep 0.1; done
 fi
 [ "$1" != stop ] || exit 0
 set -a
-[ ! -e /etc/default/arctic-agent ] || . /etc/default/arctic-agent
-: >/run/arctic-agent.log
-${startScript("arctic-agent", "agent.listening")}
+[ ! -e /etc/default/$2 ] || . /etc/default/$2
+: >/run/$2.log
+${startScript("$2", `-e ${Object.values(READY_EVENTS).join(" -e ")}`)}
 `;
 
 /** Returns a script that starts a program, and ends when the program has logged `isReady`. */
@@ -105,24 +108,30 @@ export interface Sites {
   destroy(): Promise<void>;
 }
 
-/** @param layout a layout of the manual, or sites of the test kit whose gateways are named cloud, north or south */
+/** @param layout a layout of the manual, or sites of the test kit */
 export function makeSites(layout: Layout | readonly Site[] = "public"): Promise<Sites> {
-  if (typeof layout !== "string") return makeMachines(placesOf(layout), (world) => wireSites(world, layout));
-  if (layout === "spare-machines")
-    return makeMachines(placesOf(SPARE_MACHINES), async (world) => {
-      await wireSites(world, SPARE_MACHINES);
-      await prepareSpareMachines(world);
-    });
+  if (typeof layout !== "string") return makeLayouts(layout);
+  if (layout === "spare-machines") return makeLayouts(SPARE_MACHINES, prepareSpareMachines);
   const hidden = BEHIND_NAT[layout];
-  return makeMachines([...MACHINES, ...hidden.map(routerOf)], (world) => wire(world, hidden));
+  return makeMachines([...MACHINES, ...hidden.map(routerOf)], GATEWAYS, (world) => wire(world, hidden));
 }
 
-async function makeMachines(machines: string[], connect: (world: World<string>) => Promise<void>): Promise<Sites> {
+type Connect = (world: World<string>) => Promise<void>;
+
+function makeLayouts(sites: readonly Site[], prepare?: Connect): Promise<Sites> {
+  const gateways = sites.map(({ gateway }) => gateway.name);
+  return makeMachines(placesOf(sites), gateways, async (world) => {
+    await wireSites(world, sites);
+    await prepare?.(world);
+  });
+}
+
+async function makeMachines(machines: string[], gateways: readonly string[], connect: Connect): Promise<Sites> {
   const world = await makeHosts(machines);
   const bootedByMachine = new Map<string, Promise<Booted>>();
   const booted = async (machine: string): Promise<Booted> => {
     if (!machines.includes(machine)) throw new Error(`there is no machine ${machine}, only ${machines.join(", ")}`);
-    const booting = bootedByMachine.get(machine) ?? boot(world, machine);
+    const booting = bootedByMachine.get(machine) ?? boot(world, machine, gateways.includes(machine));
     bootedByMachine.set(machine, booting);
     return booting;
   };
@@ -193,8 +202,9 @@ for dir in /etc /var/lib; do
 done
 mkdir /run/arctic ${HOME}`;
 
-async function boot(world: World<string>, machine: string): Promise<Booted> {
-  const script = `${PRIVATE_FILES}; hostname ${machine}; echo $$ >/run/init.pid; echo booted; exec sleep infinity`;
+async function boot(world: World<string>, machine: string, runsArctic: boolean): Promise<Booted> {
+  const script = `${PRIVATE_FILES}; rm -f /etc/resolv.conf; echo nameserver ${PUBLIC_RESOLVER} >/etc/resolv.conf
+    hostname ${machine}; echo $$ >/run/init.pid; echo booted; exec sleep infinity`;
   const init = world.start(machine, "unshare", "--uts", "sh", "-ec", script);
   await init.waitFor(/booted/);
   const env = { ...baseEnvironment(), PATH: `${world.folder}/bin:${process.env.PATH}`, HOME };
@@ -212,11 +222,8 @@ async function boot(world: World<string>, machine: string): Promise<Booted> {
     const { code, output } = await cli.run(args, env);
     return ranOf(code ?? -1, output);
   };
-  if (!RUNS_ARCTIC.test(machine)) return { shell, arctic };
-  for (const [program, isReady] of [
-    ["arctic-dataplane", "dataplane_started"],
-    ["arctic-agent", "agent.listening"],
-  ] as const) {
+  if (!runsArctic) return { shell, arctic };
+  for (const [program, isReady] of Object.entries(READY_EVENTS)) {
     const { code, output } = await shell(startScript(program, isReady));
     if (code !== 0) throw new Error(`${program} did not start on ${machine}:\n${output}`);
   }

@@ -3,7 +3,7 @@
 import { withDetail } from "@arctic/controlplane";
 import { isDown } from "@arctic/controlplane/agent";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
-import { type Fault, fault } from "@arctic/core/faults";
+import { type Fault, fault, faultAdvice } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { withRelaysNeeded } from "./relay-needed.ts";
 
@@ -97,7 +97,7 @@ function minutes(skewMs: number): string {
   return `${skewMs < 0 ? "-" : "+"}${Math.round(Math.abs(skewMs) / 60_000)} min`;
 }
 
-/** Returns the data plane's faults. Faults with the same code and peer are merged, because a hub may have hundreds. */
+/** Returns the data plane's faults. Faults with the same code, peer and remedies are merged, because a hub may have hundreds. */
 export function dataplaneFaults(peer: LocalPeer): Fault[] {
   const { status, faults } = peer.dataplane;
   // If the host never had a data plane, its record already says so, and no fault is needed.
@@ -106,7 +106,9 @@ export function dataplaneFaults(peer: LocalPeer): Fault[] {
   const current = faults.filter(({ peer_id }) => peer_id === undefined || isUp(peer, peer_id as PeerId));
   // A closed port does no harm while this host's own dials succeed.
   const isCut = current.some(({ code }) => code === "no_link" || code === "no_tunnel");
-  const groups = Map.groupBy(current, ({ code, peer_id }) => `${code} ${peer_id}`);
+  const groups = Map.groupBy(current, ({ code, facts = {}, peer_id }) =>
+    JSON.stringify([code, peer_id, faultAdvice({ code, facts }).remedies]),
+  );
   const merged = [...groups.values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
     const { code, detail, peer_id } = first;

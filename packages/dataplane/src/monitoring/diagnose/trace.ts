@@ -263,8 +263,11 @@ async function exitHops(
   const { protocol } = connection;
   const [fault] = context.faults(service, protocol === "tcp" ? "exit" : "tunnel");
   if (fault !== undefined) return [failing("exit", fault)];
-  if (verdict.type !== "carried")
-    return [failing("exit", `${verdict.reason}. Change the service, the access rules or this host's exit policy`)];
+  if (verdict.type !== "carried") {
+    const said = faultAdvice(verdict);
+    const general = `${verdict.reason}. Change the service, the access rules or this host's exit policy`;
+    return [failing("exit", said.remedies.length > 0 ? said : general)];
+  }
   const server = verdict.destination;
   if (joinsNetworks(verdict.legs[0]) && context.host.portForwards.includes(formatAddress(server)))
     return [unknown("exit", `not tested: this host's NAT decides which ports of ${formatAddress(server)} it forwards`)];
