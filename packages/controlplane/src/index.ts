@@ -36,7 +36,6 @@ export {
 } from "./names/forwarding.ts";
 export { dnsNameOf, selectorShortener } from "./names/selectors.ts";
 export { networkState, overviewOf, pathText, siteState } from "./overview/overview.ts";
-export { isPublicAddress, onlyBareAddress, publicStandIn } from "./overview/public-peers.ts";
 export { hostIn } from "./overview/reach.ts";
 export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";
 export { differenceOf, effects, NO_EFFECTS, type Surroundings } from "./plan/effects.ts";
@@ -71,6 +70,7 @@ export { CATALOG, entryOf, type ProblemKind } from "./problems/catalog.ts";
 export { type ClusterView, problemsOf } from "./problems/cluster-problems.ts";
 export { conflictText } from "./problems/conflict-text.ts";
 export type { ClusterProblem } from "./problems/problem.ts";
+export { isPublicAddress, onlyBareAddress, publicStandIn } from "./problems/public-peers.ts";
 export { adviceFor, findGap, gapAt, type HistoryReader, type RollbackPoint } from "./queries/history-gaps.ts";
 export {
   type AskLinkHistory,

@@ -16,7 +16,7 @@ export { RENEWED_AFTER } from "./node/fleet/leases.ts";
 export { obsoleteIn, obsoleteKind, signObsolete } from "./node/fleet/obsolete-writes.ts";
 export { createFleetNode, createFleetRegistry, withPresence } from "./node/fleet-node.ts";
 export { beginSyncCheck, hasBacklog } from "./node/records-node.ts";
-export type { Summaries, WithSummaries } from "./node/replication/summaries.ts";
+export type { Summaries, WithSummaries } from "./node/state/summaries.ts";
 export { BUCKETS } from "./registry/digest.ts";
 export { frozenBeside } from "./registry/entry.ts";
 export { issueRecord } from "./registry/record.ts";

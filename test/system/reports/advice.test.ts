@@ -82,7 +82,10 @@ describeUnlessMissing(await missingForWorld(), "following the advice", () => {
 
   test("a lost host with an awkward name is replaced, and leaves its failover", LIMIT, async () => {
     await firm.arctic("peers update spare --name 'R&D'", "devices failover cloud,'R&D' --yes");
-    await firm.on("spare", "systemctl stop arctic-agent; systemctl stop arctic-dataplane; rm -rf /var/lib/arctic/agent/*");
+    await firm.on(
+      "spare",
+      "systemctl stop arctic-agent; systemctl stop arctic-dataplane; rm -rf /var/lib/arctic/agent/*",
+    );
     await expectCodes(["peer_down"]);
     const [
       [

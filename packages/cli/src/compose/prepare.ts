@@ -197,16 +197,39 @@ async function hubsOf(compose: Compose, probes: ReadonlyMap<string, Probe>, acce
     const client = openClient({ endpoints: [address], trust, auth, timeoutMs: access.timeoutMs });
     return [{ name, publicKey: seen.identity.public_key, client, auth, cluster }];
   });
+  if ([...probes.values()].every(({ type }) => type === "silent")) return hubsOfSilent(compose, access);
   if (hubs.length > 0 || peers.length === 0) return hubs;
   // The configuration does not list a host that joined with a ticket, but it lists other peers of the host's cluster.
   const joined = access.store
     .clusters()
     .find(({ cluster_id }) => peers.some(({ seen }) => seen.identity.cluster_id === cluster_id));
   if (joined === undefined || endpointsOf(joined).length === 0) throw noCredentials(peers.map(({ name }) => name));
-  const { timeoutMs, acceptTimeoutMs, given: auth = credentialsOf(joined) } = access;
-  const trust = access.trust ?? trustOfCluster(joined);
-  const client = openClient({ endpoints: endpointsOf(joined), trust, auth, timeoutMs, acceptTimeoutMs });
-  return [hubOver(compose, await client.getIdentity(), { client, auth, cluster: joined })];
+  return [await configuredHub(compose, joined, access)];
+}
+
+/**
+ * Returns the current cluster's hub if the file has the name and the address of one of its members. No address in a file
+ * may answer here: the sites are behind NAT, and a cloud instance does not always reach its own public address.
+ */
+async function hubsOfSilent(compose: Compose, access: Access): Promise<Hub[]> {
+  const [current] = access.store.clusters();
+  if (current === undefined || endpointsOf(current).length === 0) return [];
+  const isInFile = (member: Peer): boolean =>
+    compose.peers.some(({ name, address }) => name === member.name && hasAddress(member, address));
+  try {
+    const hub = await configuredHub(compose, current, access);
+    return (await hub.client.allPeers()).some(isInFile) ? [hub] : [];
+  } catch (error) {
+    if (error instanceof ConnectionError) return [];
+    throw error;
+  }
+}
+
+async function configuredHub(compose: Compose, cluster: KnownCluster, access: Access): Promise<Hub> {
+  const { timeoutMs, acceptTimeoutMs, given: auth = credentialsOf(cluster) } = access;
+  const trust = access.trust ?? trustOfCluster(cluster);
+  const client = openClient({ endpoints: endpointsOf(cluster), trust, auth, timeoutMs, acceptTimeoutMs });
+  return hubOver(compose, await client.getIdentity(), { client, auth, cluster });
 }
 
 /** Returns the hub that `--url` names. Returns `undefined` without that flag, or if the host is not bootstrapped. */

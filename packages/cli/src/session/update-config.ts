@@ -79,7 +79,11 @@ export async function configEntryOf(session: ClusterSession): Promise<ClusterEnt
     session.client.getStatus(),
     session.client.allPeers(),
   ]);
-  return { cluster_id, customer_id, default_peer: peer_id, peers: peers.flatMap(knownPeerFrom) };
+  // The announced addresses may not work from here, as on a cloud instance that does not reach its own public address.
+  const used = URL.parse(session.client.currentEndpoint())?.host ?? [];
+  const withUsed = (one: KnownPeer): KnownPeer =>
+    one.peer_id === peer_id ? { ...one, endpoints: [...new Set([used, one.endpoints].flat())] } : one;
+  return { cluster_id, customer_id, default_peer: peer_id, peers: peers.flatMap(knownPeerFrom).map(withUsed) };
 }
 
 /** Saves a cluster's new credential and makes the cluster current. */

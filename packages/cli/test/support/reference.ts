@@ -22,8 +22,8 @@ This page is generated from the commands. After a change, regenerate it with
 \`npm test -- packages/cli/test/unit/reference.test.ts -u\`. For a first cluster, see [Connect two sites](../tasks/connect-two-sites.md).
 
 \`arctic TOPIC VERB [ARGUMENTS] [FLAGS]\`. Data goes to stdout, everything else to stderr. You can use names instead of ids.
-\`arctic --help\` shows the everyday tasks, and \`arctic help --all\` lists every command. Times are printed in UTC. On a terminal, a suggested
-command stands on a line of its own; in a pipe, it stays in its sentence.`;
+\`arctic --help\` shows the everyday tasks, and \`arctic help --all\` lists every command. Times are printed in UTC.
+\`status\`, \`doctor\` and \`trace\` print each remedy on a line of its own, quoted for a shell.`;
 
 const TAIL = `## Exit codes
 

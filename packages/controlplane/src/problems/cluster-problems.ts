@@ -12,7 +12,6 @@ import type {
   Service,
 } from "@arctic/client/schema";
 import { type Fault, fault, faultKey } from "@arctic/core/faults";
-import { onlyPublicPeer } from "../overview/public-peers.ts";
 import { withDetail } from "../records/fault-detail.ts";
 import { entryOf } from "./catalog.ts";
 import {
@@ -28,6 +27,7 @@ import {
   problemOf,
   rootCauses,
 } from "./problem.ts";
+import { onlyPublicPeer } from "./public-peers.ts";
 
 /** The API's answers. A list is empty if the caller may not read it. */
 export interface ClusterView {

@@ -53,7 +53,7 @@ describe("a gossiped report", () => {
 
   it.each([
     ["has too many faults", noLinks(100, "refused")],
-    ["cuts a sentence", noLinks(1, "x".repeat(700))],
+    ["cuts a sentence", noLinks(1, "x".repeat(2_100))],
   ])("is the same as without typed facts if it %s", (_, faults) => {
     const report = gossiped(faults.map(({ typed }) => typed));
     expect(report).toEqual(gossiped(faults.map(({ released }) => released)));

@@ -1,5 +1,7 @@
 /** Commands that cure a fault, as data, and the one place that turns them into text for a shell. */
 
+import { groupBy } from "../base/collections.ts";
+
 /** One command. */
 export interface Remedy {
   /** When or why to run it, such as `If it is lost`. Consecutive commands with the same purpose belong together. */
@@ -99,7 +101,7 @@ export function remedyLines(remedies: readonly Remedy[]): string[] {
 
 /** Groups the commands under their purpose and their host. */
 export function remedySteps(remedies: readonly Remedy[]): { heading: string; commands: string[] }[] {
-  const byHeading = Map.groupBy(remedies, ({ purpose, host }) =>
+  const byHeading = groupBy(remedies, ({ purpose, host }) =>
     host === undefined ? purpose : `On ${host}, ${purpose.charAt(0).toLowerCase()}${purpose.slice(1)}`,
   );
   return Array.from(byHeading, ([heading, group]) => ({

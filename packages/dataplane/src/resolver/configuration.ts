@@ -26,8 +26,8 @@ export const CANARY_ADDRESS = "198.19.0.54";
 /** The canary of the cluster's domain or of a forwarded domain. No user's name has an underscore. */
 export const canaryIn = (domain: string): string => `_arctic-probe.${domain}`;
 
-/** Bounds the probes, and the faults that they may cause. */
-const MAX_PROBED_ALIASES = 8;
+/** Bounds the probes. */
+const MAX_PROBED_ALIASES = 256;
 
 /** The aliases, without their wildcards, for which a gateway checks that its site's own DNS server forwards them. */
 export const probedAliasesOf = ({ aliases = [] }: PlanResolver): string[] =>

@@ -10,9 +10,6 @@ import type { Probe, ProbeOutcome } from "./canary-probes.ts";
 import { canaryIn, probedAliasesOf } from "./configuration.ts";
 import type { Forwarding } from "./forwarders.ts";
 
-/** A longer list would not fit into a gossiped fault. */
-const MAX_DOMAINS_IN_ADVICE = 4;
-
 /** This label does not exist, so its answer is never cached. */
 const LABEL = "_arctic-check";
 
@@ -92,7 +89,12 @@ export function questionsFor(site: ResolverSite, outcomeOf: OutcomeOf): Question
 /** If the first question fails, the resolver itself does not answer, and the other questions fail for that reason. */
 export function faultsFrom(questions: readonly Question[], outcomeOf: OutcomeOf): Fault<HostFaultCode>[] {
   const failed = questions.filter((question) => (outcomeOf(question) ?? question.expected) !== question.expected);
-  return [...new Set((failed[0] === questions[0] ? failed.slice(0, 1) : failed).map((question) => question.fault))];
+  const found = new Set((failed[0] === questions[0] ? failed.slice(0, 1) : failed).map((question) => question.fault));
+  // One line in the other program's configuration cures all the names.
+  const taken = [...found].filter(({ code }) => code === "resolver_port_taken");
+  const names = taken.flatMap(({ facts }) => facts.domains?.split(" ") ?? []);
+  const merged = taken.slice(0, 1).map(({ facts }) => portTaken(names, facts.address ?? ""));
+  return [...merged, ...found.difference(new Set(taken))];
 }
 
 /** The forwarded domains that the program with port 53 does not serve itself. */
@@ -104,6 +106,5 @@ function domainsElsewhere({ forwarding, taken }: ResolverSite): string[] {
 }
 
 function portTaken(names: readonly string[], address: string): Fault<HostFaultCode> {
-  const domains = names.slice(0, MAX_DOMAINS_IN_ADVICE).join(" ");
-  return fault("resolver_port_taken", { address, domains, port: String(RESOLVER_PORT) });
+  return fault("resolver_port_taken", { address, domains: [...new Set(names)].join(" "), port: String(RESOLVER_PORT) });
 }

@@ -92,7 +92,10 @@ export async function follow({ sites, on }: Firm, output: string, choice?: RegEx
     for (const machine of machinesOf(heading))
       for (const command of commands) {
         const path = await sites.world.file("remedy.sh", command);
-        await on(machine, command.startsWith("arctic ") ? `echo y | script -qec 'sh ${path}' /dev/null` : `sh -e ${path}`);
+        await on(
+          machine,
+          command.startsWith("arctic ") ? `echo y | script -qec 'sh ${path}' /dev/null` : `sh -e ${path}`,
+        );
       }
   }
 }

@@ -20,8 +20,8 @@ import type { ClusterView, Equivocation } from "../contract/view.ts";
 import { isGatekeeperOn, isInviteClosed } from "../membership/admission-policy.ts";
 import { PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
+import { dropCovered, isCovered } from "../state/summaries.ts";
 import { checkQuota, type QuotaResult } from "./quota.ts";
-import { dropCovered, isCovered } from "./summaries.ts";
 
 interface ApplyEvents {
   /** A record became current. `from` is the link on which it arrived, or undefined for a local write. */

@@ -20,11 +20,11 @@ import { admissionIn, allDecisions, DECISION_KINDS, sortedDecisions } from "../.
 import type { PeerBookEntry } from "../../trust/peer-book.ts";
 import type { NodeOptions } from "../contract/cluster-node.ts";
 import type { NodeFlags } from "../contract/effect.ts";
-import type { Summaries, WithSummaries } from "../replication/summaries.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { type Link, LinkTable } from "./link.ts";
 import type { SerializedRecord } from "./outbox.ts";
 import { Outbox } from "./outbox.ts";
+import type { Summaries, WithSummaries } from "./summaries.ts";
 import { Timers } from "./timers.ts";
 
 /** A record that has passed every check, with its content hash. */
