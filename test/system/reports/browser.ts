@@ -33,7 +33,7 @@ await browser.close();
 
 async function read(): Promise<Shown> {
   await open("#/", "Overview");
-  const problems = await page.locator(".problems li > span").allTextContents();
+  const problems = await page.locator(".problems .finding > span").allTextContents();
   const map = await page.locator(".map .site").evaluateAll((sites) => sites.map((site) => `${site.ariaLabel}`));
   await open("#/peers", "Peers");
   const sites = await rowsOf("Peers", ["Name", "State", "Path"]);

@@ -68,8 +68,9 @@ describeUnlessMissing(await missingForWorld(), "traces from a laptop agree with 
     await must(machine, `ip route replace default via ${lan}.254`);
     expect(await getsPage(`${lan}.10`)).toBe(false);
     const [tcp, icmp, udp] = await Promise.all(["tcp/80", "icmp", "udp/53"].map((port) => trace(`${lan}.10 ${port}`)));
-    for (const output of [tcp, icmp]) expect(output).toMatch(/✗ destination .* a route back to 10\.213\./);
-    expect(udp).toMatch(/\? destination .* a route back to 10\.213\./);
+    const route = `for 10.213.\\S+ via ${lan}.1,`;
+    for (const output of [tcp, icmp]) expect(output).toMatch(new RegExp(`✗ destination .* ${route}`));
+    expect(udp).toMatch(new RegExp(`\\? destination .* ${route}`));
     await must(machine, `ip route replace default via ${lan}.1`);
   });
 
@@ -80,7 +81,7 @@ describeUnlessMissing(await missingForWorld(), "traces from a laptop agree with 
       "laptop",
       "wg set wg0 peer $(wg show wg0 peers) allowed-ips 0.0.0.0/0; ip route add 10.77.1.0/24 dev wg0",
     );
-    await expect.poll(() => trace("10.77.1.10 tcp/80"), PATIENT).toMatch(/✓ exit.*✗ destination .* a route back/s);
+    await expect.poll(() => trace("10.77.1.10 tcp/80"), PATIENT).toMatch(/✓ exit.*✗ destination .* must send its packets/s);
     await arctic("networks update site-a --masquerade --yes");
     await expect.poll(() => getsPage("10.77.1.10"), PATIENT).toBe(true);
     expect(await trace("10.77.1.10 tcp/80")).toContain("✓ destination");

@@ -21,7 +21,7 @@ describeUnlessMissing(await missingForWorld(), "reports name a remedy that works
   const arctic = (line: string) => must("site-a", `arctic ${line}`);
   const trace = async (words: string) => (await sites.run("site-a", `arctic trace ${words}`)).output;
   const getsPage = async (from: string, to: string) => (await sites.run(from, `curl -sm 2 http://${to}/`)).code === 0;
-  const failures = async () => (await sites.run("site-a", "arctic status")).output.match(/^failing .*/gm) ?? [];
+  const failures = async () => (await sites.run("site-a", "arctic status")).output.match(/^failing .*(\n .*)*/gm) ?? [];
 
   beforeAll(async () => {
     sites = await makeSites();
@@ -47,7 +47,7 @@ describeUnlessMissing(await missingForWorld(), "reports name a remedy that works
     const command = "arctic peers update site-a --relay";
     await arctic("peers update site-a --no-relay");
     await expect.poll(failures, PATIENT).toEqual([expect.stringContaining(command)]);
-    expect(await trace(`${PRINTER} ${SERVER} http`)).toMatch(new RegExp(`✗ link .*${command}`));
+    expect(await trace(`${PRINTER} ${SERVER} http`)).toMatch(new RegExp(`✗ link .*${command}`, "s"));
     await must("site-a", command);
     await expect.poll(() => getsPage("printer", SERVER), PATIENT).toBe(true);
     await expect.poll(failures, PATIENT).toEqual([]);

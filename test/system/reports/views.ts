@@ -33,7 +33,7 @@ export async function disagreements({ run }: Tools, dashboard: Call): Promise<st
 
 function linesOf({ problems, sites, networks, services }: Overview, { cells }: AccessMatrix): Shown {
   return {
-    problems: problems.map(({ text }) => text),
+    problems: problems.map(({ text, summary = text }) => summary),
     sites: sites.map(({ name, state, line }) => `${name}, ${state}, ${line}`),
     map: sites.map(({ name, state }) => `${name}, ${state}`),
     networks: networks.map(({ name, state }) => `${name}, ${state}`),

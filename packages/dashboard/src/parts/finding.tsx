@@ -5,7 +5,7 @@ export function Finding({ of }: { readonly of: Words }) {
   const { summary, remedies } = adviceIn(of);
   return (
     <div class="finding">
-      {summary}
+      <span>{summary}</span>
       {remedySteps(remedies).map(({ heading, commands }) => (
         <div key={heading}>
           {heading}:<pre>{commands.join("\n")}</pre>

@@ -131,6 +131,7 @@ async function traceToResolver(call: Call<"trace">, request: TraceRequest): Prom
 
 async function traceHere(call: Call<"trace">, request: TraceRequest, isExit: boolean): Promise<Trace> {
   const peer = call.peer();
+  await peer.dataplane.settled();
   const stopped = planFaultOf(peer, peer.identity.peerId);
   if (stopped !== undefined) return { hops: [failing(isExit ? "exit" : "entry", faultAdvice(stopped))] };
   const trace = await askDataplane(call, (dataplane) => dataplane.trace(request));

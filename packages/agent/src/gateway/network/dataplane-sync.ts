@@ -45,6 +45,7 @@ export type DataplaneStatus =
   | { readonly type: "absent"; readonly fault: Fault };
 
 const BACKOFF_MS = { first: 500, last: 15_000 } as const;
+const SETTLE_MS = 1_500;
 const DEBOUNCE_MS = 50;
 const POLL_EVERY_MS = 1_000;
 /** While the data plane reports an idle site without events, the other reports are read this often. */
@@ -192,6 +193,15 @@ export class DataplaneSync {
     this.#idleUntilMs = 0;
     if (this.#link !== undefined)
       this.#scheduleWithin(Math.max(DEBOUNCE_MS, this.#planned.length * DEBOUNCE_MS_PER_SERVICE));
+  }
+
+  /** Resolves when the data plane has the latest change, or is slow to take it. */
+  async settled(): Promise<void> {
+    if (this.#link === undefined) return;
+    if (this.#idleUntilMs === 0) this.#lastRound = this.#lastRound.then(() => this.#round());
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancel = this.#options.clock.after(SETTLE_MS, resolve);
+    await Promise.race([this.#lastRound, promise]).finally(cancel);
   }
 
   stop(): void {

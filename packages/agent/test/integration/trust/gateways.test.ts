@@ -81,7 +81,7 @@ describe("gateways' reports", () => {
 
   it("bring a fault's facts to every peer", async () => {
     const facts = { cause: "disabled", link: "lan0" };
-    const reason = "lan0, the interface to its network, is down: ip link set lan0 up";
+    const reason = "lan0, the interface to its network, is down. On peer-0, to bring it up: ip link set lan0 up";
     const faultsOfHq = () => expect.poll(async () => (await cluster.at(IDLE).client.allNetworks())[0]?.faults);
     report(HQ, { faults: [{ cidr: "10.1.0.0/24", code: "link_down", facts, reason }] });
     const detail = `the gateway peer-0 refuses 10.1.0.0/24: ${reason}`;

@@ -44,8 +44,19 @@ test("a file has the cluster's defaults, and a device's own settings outlive oth
   expect(await said("devices update router --dns=")).toMatch(/DNS = 10.1.0.53.*outdated file for router: DNS is now/s);
 });
 
+test("a file with the defaults outlasts the first name and any private LAN, whose servers move with it", async () => {
+  expect(await add("laptop")).toMatch(/DNS = 198.19.0.53.*AllowedIPs = 10.0.0.0\/8, 172.16.0.0\/12, 192.168.0.0\/16/s);
+  await said("networks add 172.24.0.0/24 --peer peer-0 --name lab");
+  await said("access allow --name work --from staff --to lab");
+  await said("names add wiki 172.24.0.7");
+  await said("networks update lab --cidr 192.168.0.0/24");
+  expect((await office.client.getServer("wiki")).addresses).toEqual(["192.168.0.7"]);
+  expect(await stateOf("laptop")).toBe("current");
+  await office.client.deleteServer("wiki");
+});
+
 test("only the command that outdates a file says so, and a new file clears the mark", async () => {
-  await add("laptop");
+  await add("laptop", "--dns none");
   const { public_key } = await office.client.getDevice("laptop");
   expect(await said("access allow --name work --from staff --to hq")).not.toContain("outdated");
   expect(await said("networks add 172.24.0.0/24 --peer peer-0 --name lab")).not.toContain("outdated");
@@ -62,7 +73,7 @@ test("only the command that outdates a file says so, and a new file clears the m
 });
 
 test("a full tunnel has an IPv6 address, needs a resolver, and is outdated when its rule ends", async () => {
-  await add("laptop");
+  await add("laptop", "--dns none");
   await said("networks add 0.0.0.0/0 --peer peer-0");
   expect(await said("access allow --name web --from staff --to internet")).toMatch(
     /it is not a full tunnel.*no resolver/s,

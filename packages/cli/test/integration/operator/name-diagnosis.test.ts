@@ -34,9 +34,9 @@ describe("names in access check, trace and the matrix", () => {
   });
   afterAll(() => office.remove());
 
-  test("a cluster without names has no resolver, but its gateways and devices have names", async () => {
-    expect(await check("laptop 198.19.0.53 udp/53")).toMatchObject(result(1, /peer-0 runs no resolver/));
-    expect(await trace("example.org:443")).toMatchObject(result(1, /✗ lookup +the gateways run no resolvers/));
+  test("a cluster without names has a resolver only for devices, but its gateways and devices have names", async () => {
+    expect(await check("laptop 198.19.0.53 udp/53")).toMatchObject(result(0, /the resolver of peer-0 answers/));
+    expect(await trace("example.org:443")).toMatchObject(result(1, /✗ lookup +the cluster has no named server/));
     expect(await trace("peer-0.arctic.internal")).toMatchObject(result(0, /\? lookup .* goes on with 10\.1\.0\.1,/));
   });
 

@@ -71,7 +71,7 @@ test.each([
   ["networks add 10.9.0.0/24 --peer peer-0 --name wiki", 1, "which a server has"],
   ["networks update shop --group dc1", 1, "which a server has"],
   ["devices update anna --group wiki", 1, "which a server has"],
-  ["networks update hq --cidr 10.1.1.0/24", 1, "would no longer contain the server dc1 (10.1.0.5), the server wiki"],
+  ["networks update hq --cidr 10.1.0.128/25", 1, "would no longer contain the server dc1 (10.1.0.5), the server wiki"],
   ["networks delete hq --yes", 1, "would no longer contain"],
   ["names delete wiki --yes", 1, "first change or delete the rule web"],
   ["names delete dc1 --yes", 1, "first change or delete the domain corp.example"],

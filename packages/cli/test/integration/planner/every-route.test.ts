@@ -49,7 +49,7 @@ const SAMPLES: Record<ResourceType, Sample> = {
   },
   block: { command: `people block ${PERSON}`, lift: `people unblock ${PERSON}` },
   cluster_domain: { command: "names domain vpn.example" },
-  server: { command: "names add dc1 10.2.0.53", effects: outdated },
+  server: { command: "names add dc1 10.2.0.53" },
   domain: { command: "names forward corp.example --to dc1", effects: opening("udp/53") },
   rule: { command: "access update work --ports ssh", effects: opening("tcp/22") },
 };

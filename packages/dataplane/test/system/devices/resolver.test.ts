@@ -290,8 +290,10 @@ describeUnlessMissing(missing, "a gateway's resolver", () => {
     const alone = await startDnsmasq("gateway", "--address=/#/192.0.2.99");
     await expectAnswer("server", GATEWAY, WIKI, "192.0.2.99");
     await expectAnswer("laptop", FIXED, WIKI, "10.71.3.20");
-    // One problem names the domains, and each of the two aliases has its own.
-    await expectFaults("resolver_port_taken", "resolver_port_taken", "resolver_port_taken");
+    // One problem names the domains and both aliases.
+    await expect
+      .poll(async () => (await faultsOfResolver()).map(({ facts }) => facts?.domains?.split(" ").length))
+      .toEqual([4]);
     const lines = (await faultsOfResolver()).map(({ detail }) => `--${/server=\S+\d/.exec(detail ?? "")?.[0]}`);
     await alone.end("SIGTERM");
     const forwarding = await startDnsmasq("gateway", "--address=/#/192.0.2.99", ...lines);

@@ -105,8 +105,8 @@ describeUnlessMissing(missing, "beside other programs' rules and settings", () =
     expect(await pair.ping("fd71:3::2")).not.toContain("3 received");
     const { lines } = await check("a");
     expect(lines.map((line) => /from lan0 to \S+|UDP port 51840/.exec(line)?.[0])).toEqual([
-      "from lan0 to fd71:3::/64;",
-      "from lan0 to 10.71.3.0/24;",
+      "from lan0 to fd71:3::/64.",
+      "from lan0 to 10.71.3.0/24.",
       "UDP port 51840",
     ]);
     expect(await stateOn("a")).toMatchObject({
