@@ -25,6 +25,7 @@ export function fileSourceOf(peer: RecordView, policy: PolicyView, range: string
   const { access, allDevices, deviceDefaults, domains } = policy;
   const issuedFileOf: ResolverPolicy["issuedFileOf"] = (device) => peer.policy.issuedFileOf(device);
   const withFiles = { access, allDevices, deviceDefaults, domains, issuedFileOf };
+  const lacksDns = memoized((id: PeerId) => gatewayReportOf(peer, id)?.lacks_dns);
   return {
     access: policy.access,
     devices: policy.allDevices,
@@ -32,7 +33,8 @@ export function fileSourceOf(peer: RecordView, policy: PolicyView, range: string
     range,
     enrolledRange: policy.delegation?.range,
     gatewayOf: memoized((id: PeerId) => gatewayOf(peer, policy, id)),
-    resolverDomainOf: (device) => (getsResolver(withFiles, device) ? policy.clusterDomain : undefined),
+    resolverDomainOf: (device) =>
+      getsResolver(withFiles, device, lacksDns(device.peer_id)) ? policy.clusterDomain : undefined,
   };
 }
 

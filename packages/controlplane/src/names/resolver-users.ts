@@ -24,11 +24,12 @@ export function hasNames({ access, domains = [] }: ResolverPolicy): boolean {
 
 /**
  * Whether a device's fresh file names its gateway's resolver, unless a setting names another. It does so before the first
- * name, so that this name outdates no file. Exceptions are a router, and a cluster whose files have no resolver.
+ * name, so that this name outdates no file. Exceptions are a router, a cluster whose files have no resolver, and a gateway that
+ * would take the device's public names away.
  */
-export function getsResolver(policy: ResolverPolicy, device: Device): boolean {
+export function getsResolver(policy: ResolverPolicy, device: Device, gatewayLacksDns = false): boolean {
   if (hasNames(policy) || hasResolverInFile(policy, device) || isResolverAmong(dnsSetFor(policy, device))) return true;
-  return lansBehind(device).length === 0 && !summaryOf(policy).hasFilesWithoutResolver;
+  return !gatewayLacksDns && lansBehind(device).length === 0 && !summaryOf(policy).hasFilesWithoutResolver;
 }
 
 /** Whether a device of this gateway would resolve nothing without the gateway's resolver. */

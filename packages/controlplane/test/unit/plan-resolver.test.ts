@@ -5,6 +5,7 @@ import { parseAddress } from "@arctic/core/cidr";
 import { describe, expect, test } from "vitest";
 import { planFromAccess } from "../../src/host-plan/plan-from-access.ts";
 import { planResolver } from "../../src/host-plan/plan-resolver.ts";
+import { getsResolver } from "../../src/names/resolver-users.ts";
 
 const [HQ, LYON, OSLO, CLOUD] = ["hq", "lyon", "oslo", "cloud"] as unknown as [PeerId, PeerId, PeerId, PeerId];
 const lan = (peer: PeerId, cidr: string, as?: string) => ({
@@ -46,6 +47,12 @@ describe("a gateway's resolver", () => {
     expect(planResolver(policy as never, CLOUD, gateways)).toMatchObject({ only_devices: true });
     expect(planResolver(policy as never, OSLO, gateways)).toBeUndefined();
     expect(planResolver(withFile(["198.19.0.53"]), CLOUD, gateways)).toMatchObject({ domain: "arctic.internal" });
+  });
+
+  test("is not named in a first file while the gateway resolves no public name", () => {
+    const policy = { access: new Access(NETWORKS, []), devices: [anna] };
+    expect([false, true].map((lacks) => getsResolver(policy as never, anna as never, lacks))).toEqual([true, false]);
+    expect(getsResolver({ ...policy, domains: [CORP] } as never, anna as never, true)).toBe(true);
   });
 
   test("answers with real addresses for its own site, and with mapped addresses for the others", () => {

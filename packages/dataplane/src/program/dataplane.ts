@@ -41,6 +41,7 @@ import {
 } from "../plan/contract/plan.ts";
 import { addressesByService } from "../plan/desired/host-links.ts";
 import { usesDhcp } from "../plan/desired/macvlan.ts";
+import { ResolverReadiness } from "../resolver/readiness.ts";
 import { Resolver } from "../resolver/resolver.ts";
 import type { FoundWireguard } from "../tempest/find-wireguard.ts";
 import { findWireguard } from "../tempest/find-wireguard.ts";
@@ -62,6 +63,7 @@ export class Dataplane {
   readonly #reconciler: Reconciler;
   readonly #limits: BandwidthAllocator;
   readonly #leases: LeasedAddresses;
+  readonly #resolverReadiness: ResolverReadiness;
   readonly #guard: KernelGuard;
   readonly observer: Observer;
   readonly modules: KernelModules;
@@ -130,6 +132,7 @@ export class Dataplane {
     this.#bulkYield = new BulkYield(activity);
     this.observer = new Observer(options);
     this.modules = new KernelModules(options.runner);
+    this.#resolverReadiness = new ResolverReadiness(options.host);
     this.resolver = new Resolver(
       options,
       () => void (this.#isIdle && this.#tick()),
@@ -187,6 +190,7 @@ export class Dataplane {
   }
 
   async start(): Promise<void> {
+    void this.#resolverReadiness.check();
     const { runner, log } = this.#options;
     await Promise.all([this.#tunnels.start(), this.#activity.rates.recall(), this.router.recall()]);
     await this.#options.uplinks?.start({
@@ -263,7 +267,8 @@ export class Dataplane {
   gateway(twins: readonly ProbedMachines[]): GatewayReport {
     this.#twins.twins = twins;
     const exit_policy = this.#options.host.exitPolicy as GatewayReport["exit_policy"];
-    return { ...this.pegasus.exits.site, exit_policy, probed: this.#twins.probed, plan_level: PLAN_LEVEL };
+    const dns = this.#resolverReadiness.isReady ? {} : { lacks_dns: true };
+    return { ...this.pegasus.exits.site, exit_policy, probed: this.#twins.probed, plan_level: PLAN_LEVEL, ...dns };
   }
 
   async devices({ private_key: key, preshared_keys, check_port }: DeviceRequest): Promise<DeviceReport> {
@@ -342,6 +347,7 @@ export class Dataplane {
     if (!this.#queue.isClosed) this.router.follow(desired.routes, hostInfo);
     if (!this.#queue.isClosed) await this.lossRepair?.follow(plan);
     this.#leases.start(dhcpInterfacesOf(report));
+    void this.#resolverReadiness.check(report.hostInfo.routes);
     await this.resolver.follow(plan, report);
     return report;
   }

@@ -75,6 +75,8 @@ export const gatewayReportSchema = z.object({
   probed: probedSchema,
   /** The gateway's {@link PLAN_LEVEL}. A stored report may lack it. */
   plan_level: z.int().optional(),
+  /** Set if the host has no dnsmasq, or none of its own resolvers has answered. */
+  lacks_dns: z.boolean().optional(),
 });
 export type GatewayReport = z.infer<typeof gatewayReportSchema>;
 
