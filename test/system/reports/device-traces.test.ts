@@ -81,7 +81,9 @@ describeUnlessMissing(await missingForWorld(), "traces from a laptop agree with 
       "laptop",
       "wg set wg0 peer $(wg show wg0 peers) allowed-ips 0.0.0.0/0; ip route add 10.77.1.0/24 dev wg0",
     );
-    await expect.poll(() => trace("10.77.1.10 tcp/80"), PATIENT).toMatch(/✓ exit.*✗ destination .* must send its packets/s);
+    await expect
+      .poll(() => trace("10.77.1.10 tcp/80"), PATIENT)
+      .toMatch(/✓ exit.*✗ destination .* must send its packets/s);
     await arctic("networks update site-a --masquerade --yes");
     await expect.poll(() => getsPage("10.77.1.10"), PATIENT).toBe(true);
     expect(await trace("10.77.1.10 tcp/80")).toContain("✓ destination");
