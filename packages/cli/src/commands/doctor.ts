@@ -1,6 +1,6 @@
-import type { Device, Network } from "@arctic/client";
+import type { Device } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
-import { type ClusterProblem, onlyBareAddress, problemsOf, shortNames } from "@arctic/controlplane";
+import { type ClusterProblem, onlyBareAddress, problemsOf } from "@arctic/controlplane";
 import { commandText } from "@arctic/core/faults";
 import { askMembers } from "../diagnosis/ask-members.ts";
 import { missingText, readCluster } from "../history/configuration.ts";
@@ -42,22 +42,10 @@ export default class Doctor extends ClusterCommand {
           `Note: the other members can dial only ${hub.name}, which has no DNS name, so they would lose contact if its address changed. To give it one: ${commandText(["arctic", "peers", "update", hub.name])} --address NAME:8080`,
         ),
       );
-    const routed = cluster.networks?.filter(dependsOnRouter).map(({ name }) => name) ?? [];
-    if (routed.length > 0)
-      say(
-        oneLine(
-          `Note: replies from ${shortNames(routed)} depend on routes in that LAN's router, which were not checked. arctic networks get NAME lists them. With --masquerade, replies need none.`,
-        ),
-      );
     if (missing.length > 0) say(`Not checked: ${missingText(missing)}.`);
     if (answers.some(({ type }) => type === "silent")) process.exitCode = EXIT.partial;
     else if (diagnoses.some(({ severity }) => severity !== "note")) process.exitCode = EXIT.general;
   }
-}
-
-/** Only a network that a rule leads to has an overall state. */
-function dependsOnRouter({ route_via, masquerade, overall_state }: Network): boolean {
-  return route_via !== undefined && !masquerade && overall_state !== undefined;
 }
 
 function hasOldGatewayKey({ file_status }: Device): boolean {

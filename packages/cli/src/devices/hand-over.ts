@@ -110,7 +110,7 @@ function renewalText(name: string): string {
   const present = deviceFileName(name);
   const fresh = present.replace(/conf$/, "new");
   return [
-    `The file lacks the private key, which stays on the device. With wg-quick, save the file beside ${present} as ${fresh}, and run:`,
+    `The file lacks the private key, which stays on the device. With wg-quick, save it beside the present file as ${fresh}. Then run this, with the name of the present file if it is not ${present}:`,
     `    wg-quick down ./${present}`,
     `    grep PrivateKey ${present} | sed -i '/^.Interface/r /dev/stdin' ${fresh} && mv ${fresh} ${present}`,
     `    wg-quick up ./${present}`,

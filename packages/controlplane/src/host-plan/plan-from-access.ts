@@ -6,6 +6,7 @@ import {
   atItsSite,
   contains,
   type ForwardedDomain,
+  faultsOf,
   type Gateways,
   hostRoutesInto,
   isOwnAddress,
@@ -58,13 +59,16 @@ export function planFromAccess(
   const forwarding = forwardingRules(access, domains, gateways);
   const beside = access.networks.filter((one) => one.peer_ids.join() === self && addressBesideRouter(one, gateways));
   const range = beside.length === 0 ? undefined : (deviceRange ?? usualRange(devices, []));
-  const names = [pending, beside].map((networks) => networks.map(({ name }) => name));
+  const refused = (beside.length === 0 ? [] : access.networks).filter(
+    (one) => one.device === undefined && one.peer_ids.every((peer) => faultsOf(one, gateways(peer)).length > 0),
+  );
+  const names = [pending, beside, refused].map((networks) => networks.map(({ name }) => name));
   const key = JSON.stringify([self, facts, forwarding, pingsGateways, names, range]);
   const last = lastByAccess.get(access);
   const plan =
     last?.key === key
       ? last.plan
-      : derive(access, self, gateways, { forwarding, pending, pingsGateways, beside, range });
+      : derive(access, self, gateways, { forwarding, pending, pingsGateways, beside, refused, range });
   lastByAccess.set(access, { key, plan });
   return plan;
 }
@@ -125,6 +129,8 @@ interface Circumstances {
   readonly pingsGateways: boolean;
   /** The networks beside whose router this host stands, as their only gateway. */
   readonly beside: readonly Site[];
+  /** The networks that their gateways refuse, such as a mistyped one. No router should get a route to them. */
+  readonly refused: readonly Site[];
   /** The addresses of the cluster's devices. */
   readonly range: string | undefined;
 }
@@ -133,7 +139,7 @@ function derive(
   access: Access,
   self: PeerId,
   gateways: Gateways,
-  { forwarding, pending, pingsGateways, beside, range }: Circumstances,
+  { forwarding, pending, pingsGateways, beside, refused, range }: Circumstances,
 ): AccessPlan {
   const isOwn = ({ peer_ids }: Site) => peer_ids.includes(self);
   const own = access.networks.filter(isOwn);
@@ -178,9 +184,9 @@ function derive(
         ...(lan.as && { as: lan.as }),
         ...(lan.peer_ids.length > 1 && { twin_addresses: twinAddresses(lan, self, gateways) }),
         ...(beside.includes(lan) && {
-          router_routes: routerDestinations(lan.name, access).flatMap((one) =>
-            one === DEVICE_RANGE ? (range ?? []) : one,
-          ),
+          router_routes: routerDestinations(lan.name, access)
+            .filter((one) => !refused.some(({ cidr, as = cidr }) => as === one))
+            .flatMap((one) => (one === DEVICE_RANGE ? (range ?? []) : one)),
         }),
       })),
       ...(assigned.length > 0 && { own_addresses: assigned }),

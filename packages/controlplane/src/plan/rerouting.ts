@@ -26,8 +26,12 @@ export function reroutedBetween(before: Access, after: Access, gateways: Gateway
   const is = takeoversIn(after, gateways);
   const begun = [...is].flatMap(([key, one]) => (was.has(key) ? [] : one));
   const ended = [...was].flatMap(([key, one]) => (is.has(key) ? [] : one));
+  // If a gateway has captured a network before, the network's new addresses end no login.
+  const captured = new Set(was.values().map(({ peer, network }) => `${peer} ${network.name}`));
   const byNetwork = Map.groupBy(
-    begun.filter((one) => !keepsItsRoute(one, gateways)),
+    begun.filter(
+      (one) => !keepsItsRoute(one, gateways) && (one.route || !captured.has(`${one.peer} ${one.network.name}`)),
+    ),
     ({ network }) => network,
   );
   return [

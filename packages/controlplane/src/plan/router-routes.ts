@@ -32,6 +32,8 @@ export function addressBesideRouter(lan: Network, gateways: Gateways): string | 
 
 /** Returns the gateway's address on an interface with a default route, if that interface leads to the LAN. */
 function addressFacing(lan: Network, gateway: Gateway, link: Gateway["links"][number]): string | undefined {
+  // A network of one address, which is the gateway's own, has no machines that need a router.
+  if (isAttached(lan, gateway) && /^[\d.]+\/32$|\/128$/.test(lan.cidr)) return undefined;
   if (isAttached(lan, gateway)) return ownAddressesIn(lan, { ...gateway, links: [link] }).map(formatAddress)[0];
   const real = parseCidr(lan.cidr);
   const overlapsLan = (text: string): boolean => [networkOf(text)].some((one) => one && real && overlaps(one, real));

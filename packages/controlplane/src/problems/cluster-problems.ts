@@ -115,11 +115,14 @@ function editConflicts({ access }: ClusterView): ProblemWithCauses[] {
   return (access?.faults ?? []).map((conflict) => problemOf(CLUSTER, conflict));
 }
 
-function hostFaults({ peers, reports = [] }: ClusterView): ProblemWithCauses[] {
+function hostFaults({ peers, reports = [], domains = [] }: ClusterView): ProblemWithCauses[] {
   const nameById = new Map<string, string>(peers.map(({ id, name }) => [id, name]));
   const reportById = new Map(reports.map((report) => [report.peer_id, report]));
   const seenPaths = new Set<string>();
   const seenServers = new Set<string>();
+  const unableToAsk = new Set(
+    domains.flatMap(({ name, faults }) => faults.map(({ facts }) => `${facts.gateway} ${name}`)),
+  );
   const up = peers.filter(({ is_down, is_unknown }) => is_down !== true && is_unknown !== true);
   return up.flatMap((peer) =>
     faultsOf(peer, reportById.get(peer.id)).flatMap((one): ProblemWithCauses | [] => {
@@ -132,7 +135,7 @@ function hostFaults({ peers, reports = [] }: ClusterView): ProblemWithCauses[] {
       const { domain, server, via } = one.facts;
       if (domain !== undefined && server !== undefined) {
         // Every gateway probes the servers of forwarded domains, so keep only the first report.
-        if (seenServers.has(`${one.code} ${server}`)) return [];
+        if (seenServers.has(`${one.code} ${server}`) || unableToAsk.has(`${peer.name} ${domain}`)) return [];
         seenServers.add(`${one.code} ${server}`);
         const explainedBy = [hostKey(peer.id), ...(via ? [hostKey(via), pathKey(peer.id, via)] : [])];
         return problemOf(ofPeer(peer), one, { explainedBy });

@@ -1,4 +1,5 @@
 /** Faults of named servers and forwarded domains. In the sentences, "it" refers to the server or the domain. */
+import { advice, arctic } from "./remedy.ts";
 import type { Facts, FaultTable } from "./table.ts";
 
 export const NAME_FAULTS = {
@@ -17,6 +18,9 @@ export const NAME_FAULTS = {
     unmapped_address: ({ address, network, mapped }: Facts<"address" | "network" | "mapped">) =>
       `it is forwarded to ${address} in the mapped network ${network}: use the mapped address ${mapped}`,
     gateway_without_address: ({ gateway }: Facts<"gateway">) =>
-      `the gateway ${gateway} has no source address in its networks for querying the DNS servers: add a network for one of its addresses with arctic networks add`,
+      advice(
+        `the gateway ${gateway} has no source address in its networks for querying the DNS servers`,
+        arctic("To give it one", "networks", "add", "--peer", gateway, "--own-address"),
+      ),
   },
 } satisfies FaultTable;

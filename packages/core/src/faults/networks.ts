@@ -43,10 +43,19 @@ export const NETWORK_FAULTS = {
     ),
   /** `via` is the gateway's address. The lists have spaces between their items. */
   router_route_missing: {
-    sites: ({ router, destinations, via }: Facts<"router" | "destinations" | "via">) =>
+    sites: ({ router, destinations, via, unmasqueraded }: Facts<"router" | "destinations" | "via" | "unmasqueraded">) =>
       advice(
-        `the router ${router} does not send ${destinations.replaceAll(" ", ", ")} to this gateway, so connections between its LAN and those addresses fail`,
+        `the router ${router} does not send ${destinations.replaceAll(" ", ", ")} to this gateway, so connections between its LAN and those addresses fail. It needs a route for each, and its firewall must let packets pass from the LAN to the LAN`,
         ...destinations.split(" ").map((destination) => onRouter(router, destination, via)),
+        ...(unmasqueraded.match(/\S+/g) ?? []).map((network) =>
+          arctic(
+            "If its firewall drops replies whose requests it has not seen",
+            "networks",
+            "update",
+            network,
+            "--masquerade",
+          ),
+        ),
       ),
     internet: ({ router, lan, via }: Facts<"router" | "lan" | "via">) =>
       advice(

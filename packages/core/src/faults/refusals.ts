@@ -60,7 +60,8 @@ export const REFUSAL_FAULTS = {
   source_is_host: ({ source }: Source) => `the source ${source} is this host itself`,
   source_not_allowed: ({ source }: Source) => `this host's exit_sources does not list ${source}`,
   source_is_local: {
-    transparent: ({ source }: Source) => `${source} lies in a network of this host, and exit_sources does not list it`,
+    transparent: ({ source }: Source) =>
+      `${source} lies in a network of this host, and exit_sources does not list it. If two sites have these addresses, map the client's network: arctic networks update NAME --as CIDR`,
     onward_by_rule: ({ source }: Source) =>
       `${source} lies in a network of this host, whose rules do not apply to traffic from other sites`,
   },

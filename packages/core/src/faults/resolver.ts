@@ -18,7 +18,7 @@ export const RESOLVER_FAULTS = {
   },
   /** `domains` is a list with spaces between the names. */
   resolver_port_taken: ({ address, domains, port }: Facts<"address" | "domains" | "port">) =>
-    `another program listens on port 53 at ${address}, and its clients do not get Arctic's names: make it forward them to 127.0.0.1 port ${port}. For dnsmasq, add the line server=/${domains.replaceAll(" ", "/")}/127.0.0.1#${port}; docs/tasks/names.md has the lines for other programs`,
+    `another program listens on port 53 at ${address}, and its clients do not get Arctic's names: make it forward them to 127.0.0.1 port ${port}, and pass their private addresses. For dnsmasq, add the line server=/${domains.replaceAll(" ", "/")}/127.0.0.1#${port} and the line rebind-domain-ok=/${domains.replaceAll(" ", "/")}/; docs/tasks/names.md has the lines for other programs`,
   /** `via` is the id of the server's gateway. It is empty if the server is at the reporting site. */
   forwarder_down: ({ domain, server }: Facts<"domain" | "server" | "via">) =>
     `the DNS server ${server} does not answer queries for ${domain}: start it, let its firewall accept port 53 from the gateways, or choose another server with arctic names forward ${domain} --to ADDRESS`,

@@ -20,7 +20,7 @@ const OF_HOST = {
   foreign_link: ({ link }: Facts<"link">) =>
     `an interface named ${link} already exists and belongs to another program: remove it or give it another name`,
   route_connected: ({ destination, link }: Facts<"destination" | "link">) =>
-    `its route to ${destination} has no effect, because this host is in that network itself, on ${link}`,
+    `its route to ${destination} has no effect, because this host is in that network itself, on ${link}. If two sites have these addresses, map the other site's network: arctic networks update ${destination} --as CIDR`,
 };
 
 const NAME_PARENT = "specify the parent interface with arctic services update SERVICE --interface-parent INTERFACE";

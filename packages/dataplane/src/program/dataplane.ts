@@ -132,7 +132,7 @@ export class Dataplane {
     this.#bulkYield = new BulkYield(activity);
     this.observer = new Observer(options);
     this.modules = new KernelModules(options.runner);
-    this.#resolverReadiness = new ResolverReadiness(options.host);
+    this.#resolverReadiness = new ResolverReadiness(options.host, options.runner);
     this.resolver = new Resolver(
       options,
       () => void (this.#isIdle && this.#tick()),

@@ -3,7 +3,7 @@
  * forwards that name to Arctic.
  */
 import type { Lookup } from "../plan/contract/lookup.ts";
-import { CANARY_ADDRESS } from "./configuration.ts";
+import { CANARY_ADDRESS, PRIVATE_CANARY_ADDRESS } from "./configuration.ts";
 
 export interface Probe {
   readonly server: string;
@@ -68,7 +68,7 @@ export class CanaryProbes {
       state.endedAt = now();
       state.misses = status === "NOERROR" || status === "NXDOMAIN" ? 0 : state.misses + 1;
       if (state.misses === 0) state.exists = status === "NOERROR";
-      if (state.misses === 0) state.outcome = addresses.includes(CANARY_ADDRESS) ? "forwards" : "answers";
+      if (state.misses === 0) state.outcome = addresses.some(isOfCanary) ? "forwards" : "answers";
       else if (state.misses >= MISSES_UNTIL_SILENT) state.outcome = status === "no_answer" ? "silent" : "fails";
     });
     await Promise.all(pending);
@@ -79,5 +79,7 @@ function pauseOf({ misses }: ProbeState, { everyMs }: Probe): number {
   if (misses === 0) return everyMs;
   return misses < MISSES_UNTIL_SILENT ? 0 : everyMs / 6;
 }
+
+const isOfCanary = (address: string): boolean => address === CANARY_ADDRESS || address === PRIVATE_CANARY_ADDRESS;
 
 const keyOf = ({ server, canary }: Pick<Probe, "server" | "canary">): string => `${server} ${canary}`;

@@ -22,6 +22,9 @@ import type { ProxyTable } from "./proxy/proxy.ts";
  * forwarded the query to one of them. The address is not private, so that filters against DNS rebinding let it pass.
  */
 export const CANARY_ADDRESS = "198.19.0.54";
+/** The address of one further canary, which shows whether such a filter drops the cluster's own answers. */
+export const PRIVATE_CANARY_ADDRESS = "10.255.255.254";
+export const privateCanaryIn = (domain: string): string => `_arctic-private.${domain}`;
 
 /** The canary of the cluster's domain or of a forwarded domain. No user's name has an underscore. */
 export const canaryIn = (domain: string): string => `_arctic-probe.${domain}`;
@@ -156,6 +159,7 @@ export function proxyTable(settings: ResolverSettings): ProxyTable {
     ...records,
     ...aliases,
     ...canaries.map((name) => ({ name, addresses: [CANARY_ADDRESS] })),
+    { name: privateCanaryIn(domain), addresses: [PRIVATE_CANARY_ADDRESS] },
   ];
   const zoneOf = (name: string): PlanForward | undefined =>
     forwards.filter((one) => isWithin(name, one.domain)).sort((a, b) => b.domain.length - a.domain.length)[0];

@@ -7,7 +7,7 @@ import { CHECKS_TIMING } from "../base/timing/resolver.ts";
 import type { HostFaultCode } from "../plan/contract/inspection.ts";
 import { RESOLVER_PORT } from "../plan/contract/resolver.ts";
 import type { Probe, ProbeOutcome } from "./canary-probes.ts";
-import { canaryIn, probedAliasesOf } from "./configuration.ts";
+import { canaryIn, privateCanaryIn, probedAliasesOf } from "./configuration.ts";
 import type { Forwarding } from "./forwarders.ts";
 
 /** This label does not exist, so its answer is never cached. */
@@ -71,7 +71,7 @@ export function questionsFor(site: ResolverSite, outcomeOf: OutcomeOf): Question
         ofZones.some(({ canary }) => canary === `${LABEL}.${domain}`),
       );
       return [
-        asked,
+        { ...asked, canary: privateCanaryIn(forwarding.served.domain) },
         ...working.map((domain) => ({ ...asked, canary: canaryIn(domain), orZone: domain, everyMs })),
         ...probedAliasesOf(forwarding.served).map((name) => ({
           ...asked,

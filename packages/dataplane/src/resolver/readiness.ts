@@ -1,26 +1,34 @@
 /** Finds out whether a resolver on this host could answer for public names, before a device's file relies on it. */
 
-import { existsSync } from "node:fs";
-import { join } from "node:path";
+import type { Runner } from "../base/linux/runner.ts";
 import type { HostConfig, HostRoute } from "../plan/desired/host-info.ts";
 import { query } from "./query.ts";
 import { readHostResolvers, withInterfaceName } from "./upstreams.ts";
 
 export class ResolverReadiness {
   readonly #host: Pick<HostConfig, "dnsUpstreams">;
+  readonly #runner: Runner;
   #hasAnswer = false;
+  #isReady = false;
   #lastAttempt: string | undefined;
 
-  constructor(host: Pick<HostConfig, "dnsUpstreams">) {
+  constructor(host: Pick<HostConfig, "dnsUpstreams">, runner: Runner) {
     this.#host = host;
+    this.#runner = runner;
   }
 
   get isReady(): boolean {
-    return this.#hasAnswer && (process.env.PATH ?? "").split(":").some((one) => existsSync(join(one, "dnsmasq")));
+    return this.#isReady;
+  }
+
+  async check(routes: readonly HostRoute[] = []): Promise<void> {
+    if (this.#isReady) return;
+    await this.#ask(routes);
+    if (this.#hasAnswer) this.#isReady = (await this.#runner.run(["dnsmasq", "--version"])).code === 0;
   }
 
   /** Asks the host's resolvers until one has answered, but only once for the same resolvers and default routes. */
-  async check(routes: readonly HostRoute[] = []): Promise<void> {
+  async #ask(routes: readonly HostRoute[]): Promise<void> {
     if (this.#hasAnswer) return;
     const { dnsUpstreams = [] } = this.#host;
     const servers = dnsUpstreams.length > 0 ? dnsUpstreams.map(withInterfaceName) : readHostResolvers(() => true);

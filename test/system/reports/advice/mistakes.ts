@@ -89,6 +89,37 @@ export const MISTAKES: readonly Mistake[] = [
     },
   },
   {
+    name: "a gateway has a leg in a second VLAN, whose machines use the router",
+    make: async (firm) => {
+      await firm.on(SPARE.router, "ip address add 172.29.0.1/24 dev br0");
+      await firm.on(pc(SPARE), "ip address add 172.29.0.10/24 dev eth0");
+      await firm.on("spare", "ip address add 172.29.0.5/24 dev eth0");
+      await firm.arctic("networks add 172.29.0.0/24 --peer spare --name leg --masquerade");
+    },
+    codes: BESIDE.slice(1).map(() => "router_route_missing"),
+    check: async (firm) => {
+      await eventually(firm.sites, pc(SPARE), `curl -sfm 2 --interface 172.29.0.10 http://${pcOf(HQ)}/`);
+      await firm.arctic("networks delete leg --yes");
+      await firm.on("spare", "ip address delete 172.29.0.5/24 dev eth0");
+    },
+  },
+  {
+    name: "a domain is forwarded, but the laptops' gateway has no LAN",
+    make: async (firm) => {
+      await firm.on(
+        pc(HQ),
+        "dnsmasq -C /dev/null --no-resolv --user=root --pid-file=$PWD/dns.pid --local=/corp.example/ --host-record=files.corp.example,192.0.2.7",
+      );
+      await firm.arctic(`names forward corp.example --to ${pcOf(HQ)}`);
+    },
+    codes: ["domain_unusable"],
+    check: async (firm) => {
+      await eventually(firm.sites, "laptop", "busybox nslookup -type=a files.corp.example | grep 192.0.2.7");
+      await firm.arctic("names delete corp.example --yes", "networks delete cloud-host --yes");
+      await firm.on(pc(HQ), "kill $(cat dns.pid)");
+    },
+  },
+  {
     name: "each spare machine's LAN is mistyped",
     make: async (firm) => {
       for (const { gateway, lan } of BESIDE)

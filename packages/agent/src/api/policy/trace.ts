@@ -189,7 +189,11 @@ function withLapse(hops: Hop[], state: DeviceState): Hop[] {
 function withState(hop: Hop, { code, text }: DeviceState, warning: string | undefined): Hop {
   if (hop.status === "failing") return hop;
   if (warning !== undefined) return { ...hop, status: "unknown", ...wordsOf(`${text}; but ${warning}`) };
-  return { ...reworded(hop, (found) => `${text}; ${found}`), status: code === "unknown" ? "unknown" : hop.status };
+  const untested = "On the device itself, the tunnel must be up, and its own LAN must not contain the destination";
+  return {
+    ...reworded(hop, (found) => `${text}; ${found}. ${untested}`),
+    status: code === "unknown" ? "unknown" : hop.status,
+  };
 }
 
 /** Ends the hops with this failure. If an earlier hop has failed, that hop's text also names this failure. */

@@ -1,7 +1,7 @@
 /** Finds the faults of this host. The peer gossips them, and its readiness checks report the same faults. */
 
 import { withDetail } from "@arctic/controlplane";
-import { isDown } from "@arctic/controlplane/agent";
+import { gatewaysIn, isDown } from "@arctic/controlplane/agent";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import { type Fault, fault, faultAdvice } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -112,6 +112,8 @@ export function dataplaneFaults(peer: LocalPeer): Fault[] {
   const merged = [...groups.values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
     const { code, detail, peer_id } = first;
+    // Behind NAT, opening the port on this host would give no direct path either.
+    if (code === "port_closed" && !isCut && gatewaysIn(peer.planSource())(peer.identity.peerId).isBehindNat) return [];
     const facts = {
       ...first.facts,
       detail,

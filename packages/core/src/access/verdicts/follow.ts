@@ -47,7 +47,10 @@ function followSent(traffic: Traffic, topology: Topology): Followed {
   const direct = outside ?? (lan || isTaken ? undefined : verdictOfUnnamed({ traffic, lan, to }, topology));
   if (direct !== undefined) return { ...direct, ...ends, rules: [], services: [] };
   if (first?.type !== "carried") {
-    const refusal = first?.type === "refused" ? first.reason : whyIgnored({ traffic, lan, to }, first?.reason);
+    // No rule can name an address outside the networks.
+    const isUnnamed = to === undefined && first?.code === "no_rule";
+    const said = isUnnamed ? undefined : first?.reason;
+    const refusal = first?.type === "refused" && !isUnnamed ? first.reason : whyIgnored({ traffic, lan, to }, said);
     return {
       is_allowed: false,
       ...ends,

@@ -5,6 +5,8 @@ import { type Cidr, type IpAddress, isInCidr, parseAddress, parseCidr } from "..
 import type { OwnNetwork, RouteTable } from "../../plan/contract/route-table.ts";
 import type { HostInfo } from "../../plan/desired/host-info.ts";
 import { addressesOn, connectedNetworksOf } from "../../plan/desired/host-links.ts";
+import { lanRoutersOf } from "../../plan/gateway/routing/lan-routers.ts";
+import { routedLansOf } from "../../plan/gateway/ruleset/lan-routers.ts";
 
 /** Limits the probes of a round, and the commands of a remedy. */
 const MOST_DESTINATIONS = 30;
@@ -29,6 +31,8 @@ export interface Questions {
   readonly destinations: readonly Cidr[];
   /** The clients that a rule sends to the internet. Do they use this host as their default router? */
   readonly internetClients: readonly Cidr[];
+  /** The LANs whose servers reply through the router, with their mapped addresses. */
+  readonly unmasqueraded: readonly Cidr[];
   /** The host's own addresses. */
   readonly own: readonly IpAddress[];
 }
@@ -56,7 +60,8 @@ export function questionsOf(table: RouteTable, host: Pick<HostInfo, "links" | "r
       .filter((clients) => lans.some((lan) => contains(lan, clients))),
   };
   if (Object.values(questions).every((list) => list.length === 0)) return undefined;
-  return { ...questions, router, lans, own, isAtItsSite: networks.some(hasAddress) };
+  const unmasqueraded = routedLansOf(table, lanRoutersOf(table, host)).map(({ network }) => network.seen);
+  return { ...questions, router, lans, unmasqueraded, own, isAtItsSite: networks.some(hasAddress) };
 }
 
 const ipv4Among = (texts: readonly string[]): Cidr[] =>

@@ -76,11 +76,14 @@ export class RouterWatch {
     const { router, distant, internetClients, isAtItsSite } = this.#questions;
     const at = { router: router.address, via: formatAddress(router.via) };
     const destinations = this.missingRoutes.map(formatCidr).join(" ");
+    const unmasqueraded = this.#questions.unmasqueraded.map(formatCidr).join(" ");
     return [
       ...distant
         .filter(({ real }) => isAtItsSite && this.#isWrong(real))
         .map((one) => fault("network_unanswered", factsOf(one, this.#questions as Questions))),
-      ...(destinations === "" ? [] : [fault("router_route_missing", { cause: "sites", destinations, ...at })]),
+      ...(destinations === ""
+        ? []
+        : [fault("router_route_missing", { cause: "sites", destinations, unmasqueraded, ...at })]),
       ...internetClients
         .filter(this.#isWrong)
         .map((lan) => fault("router_route_missing", { cause: "internet", lan: formatCidr(lan), ...at })),

@@ -8,7 +8,7 @@ import { RESOLVER_PORT, RESTRICTED_PORT } from "../../plan/contract/resolver.ts"
 import type { RouteTable } from "../../plan/contract/route-table.ts";
 import type { ServiceInterface } from "../../plan/desired/desired.ts";
 import { type HostInfo, uplinksOf } from "../../plan/desired/host-info.ts";
-import { mayLeadOutward } from "../../plan/desired/host-links.ts";
+import { addressesOn, mayLeadOutward } from "../../plan/desired/host-links.ts";
 import { DEVICE_LINK } from "../../plan/desired/names.ts";
 import { VETH } from "../../plan/desired/veth.ts";
 import type { LanAddress, ResolverAddresses } from "../../plan/gateway/routing/resolver-addresses.ts";
@@ -73,6 +73,7 @@ function linksTo(
   { routes, links }: Pick<ConflictInput, "routes" | "links">,
   isClient: boolean,
 ): string[] {
+  if (links.flatMap(addressesOn).some((own) => contains(single(own), network))) return [];
   const foreign = new Set([DEVICE_LINK, ...links.filter(({ isOurs }) => !isOurs).map(({ name }) => name)]);
   const ways = routes.filter(
     (route) => route.network.family === network.family && route.links.some((link) => foreign.has(link)),
@@ -234,10 +235,10 @@ function forwardFaults(service: PlanService, input: ConflictInput): ScopedFault[
 function uplinkFaults(input: ConflictInput): ScopedFault[] {
   const { chains, services } = input;
   const entries = services.filter(({ role }) => role === "entry").flatMap((service) => waysOf(service, input).flat());
-  const open = [...uplinksOf(input)].flatMap((uplink) => {
-    const fromUplink = entries
-      .filter(({ inLink }) => inLink !== uplink)
-      .map((way) => ({ way, probe: { ...way, inLink: uplink } }));
+  // The clients of a gateway beside its router are on the uplink themselves.
+  const outward = [...uplinksOf(input)].filter((uplink) => !entries.some(({ inLink }) => inLink === uplink));
+  const open = outward.flatMap((uplink) => {
+    const fromUplink = entries.map((way) => ({ way, probe: { ...way, inLink: uplink } }));
     const found = fromUplink.flatMap(({ way, probe }) => {
       if (passageOf(chains, probe).type !== "passes") return [];
       const toLan = passageOf(chains, { ...probe, outLink: way.inLink, destination: way.source });
@@ -284,11 +285,22 @@ function devicePortFaults(input: ConflictInput): ScopedFault[] {
 }
 
 /** Reports each chain that drops the resolver's queries from a LAN or from devices. This stops no service either. */
-function resolverFaults({ resolver, devicePort, chains }: ConflictInput): ScopedFault[] {
-  const { served = [], target, restricted = [] } = resolver ?? {};
+function resolverFaults(input: ConflictInput): ScopedFault[] {
+  const { resolver, devicePort, chains } = input;
+  const { served = [], taken = [], target, restricted = [], lans = [] } = resolver ?? {};
+  const behindRouters = lans
+    .filter((lan) => lan.prefix > 0 && ![...served, ...taken].some(({ network }) => overlaps(network, lan)))
+    .flatMap((network) =>
+      served
+        .filter(
+          ({ link, address }) => address.family === network.family && linksTo(network, input, true).includes(link),
+        )
+        .slice(0, 1)
+        .map((own) => ({ ...own, network })),
+    );
   const ofDevices = target && devicePort ? [{ link: DEVICE_LINK, network: everything(4), address: target }] : [];
   return [
-    ...resolverPortFaults(chains, [...served, ...ofDevices], RESOLVER_PORT),
+    ...resolverPortFaults(chains, [...served, ...behindRouters, ...ofDevices], RESOLVER_PORT),
     ...resolverPortFaults(chains, restricted.length > 0 ? ofDevices : [], RESTRICTED_PORT),
   ];
 }

@@ -34,6 +34,9 @@ export interface Arrival {
   readonly port: number | undefined;
 }
 
+/** What must be true of a server that does not answer. */
+export const SERVER_QUESTIONS = "is the host up, and do its firewall and that of a router before it accept the port";
+
 export async function destinationHop(arrival: Arrival, context: DestinationContext): Promise<Hop> {
   const { server, protocol, port } = arrival;
   const client = context.host.isHostAddress(server) ? undefined : arrival.client;
@@ -44,12 +47,13 @@ export async function destinationHop(arrival: Arrival, context: DestinationConte
 
 /** Adds the remedy to the finding that a server's answers to the client do not come back to its gateway. */
 function withRouteBack(finding: string, server: IpAddress, client: IpAddress, context: SiteContext, more = ""): Advice {
-  const { summary, remedies } = wayToGateway(server, client, context);
+  const { summary, remedies, isMissingAtRouter } = wayToGateway(server, client, context);
   const network = context.plan.access?.networks.find(({ cidr }) => isInCidr(parseCidr(cidr) as Cidr, server));
-  const masquerading = network && arctic("Or else", "networks", "update", network.as ?? network.cidr, "--masquerade");
+  const purpose = "To need no route back, and no change to a router's firewall";
+  const masquerading = network && arctic(purpose, "networks", "update", network.as ?? network.cidr, "--masquerade");
   return advice(
     `${finding}: its firewall must accept the client, and ${summary}${more}`,
-    ...remedies,
+    ...(isMissingAtRouter || masquerading === undefined ? remedies : []),
     ...(masquerading ? [masquerading] : []),
   );
 }
@@ -66,9 +70,20 @@ export async function clientRouteHop(
   isProxied: boolean,
   context: DestinationContext,
 ): Promise<Hop | undefined> {
-  const { summary, remedies, isBesideRouter, isMissingAtRouter } = wayToGateway(source, destination, context);
+  const { summary, remedies, isBesideRouter, isMissingAtRouter, isBehindRouter } = wayToGateway(
+    source,
+    destination,
+    context,
+  );
   const bypass = await bypassOf(source, destination, context);
-  if (bypass === "none" || context.host.isHostAddress(source)) return undefined;
+  if (context.host.isHostAddress(source)) return undefined;
+  if (bypass === "none")
+    return isBehindRouter
+      ? unknown(
+          "entry",
+          `${formatAddress(source)} answers pings through a router. That router's firewall was not tested: it must also let the client open connections to ${formatAddress(destination)}`,
+        )
+      : undefined;
   if (isMissingAtRouter)
     return failing("entry", advice(`the router does not pass the packets to this gateway: ${summary}`, ...remedies));
   if (bypass === "untested")
@@ -170,9 +185,7 @@ async function tcpHop(
     return failing("destination", withRouteBack(fault, server, client, context));
   }
   if (own === "accepted") return ok("destination", `${to} accepts connections from its gateway`);
-  return own === "refused"
-    ? refused
-    : failing("destination", `${to} did not answer: is the host up, and the port open?`);
+  return own === "refused" ? refused : failing("destination", `${to} did not answer: ${SERVER_QUESTIONS}?`);
 }
 
 /** Tests a UDP destination with pings. A firewall may treat ICMP and UDP differently, so the result is inconclusive. */

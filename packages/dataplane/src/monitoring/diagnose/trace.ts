@@ -21,7 +21,13 @@ import { isForeignLink } from "../../plan/desired/host-links.ts";
 import { serviceLinkName } from "../../plan/desired/names.ts";
 import { isPlain } from "../../plan/desired/plain-networks.ts";
 import { tunnelBytes } from "../../plan/desired/tunnel.ts";
-import { clientRouteHop, type DestinationContext, destinationHop, serverRouteHop } from "./endpoint-hops.ts";
+import {
+  clientRouteHop,
+  type DestinationContext,
+  destinationHop,
+  SERVER_QUESTIONS,
+  serverRouteHop,
+} from "./endpoint-hops.ts";
 import {
   type Client,
   entryHop,
@@ -207,7 +213,7 @@ export function hopsOfProbe(
   client?: IpAddress,
 ): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
-  const ifSilent = `is the host up, and do its answers lead back to ${exit}?${client ? ` If they go through another router (an asymmetric route), give that router a route to ${formatAddress(client)} via ${exit}, or masquerade the network` : ""}`;
+  const ifSilent = `${SERVER_QUESTIONS}? Its answers must lead back to ${exit}.${client ? ` If they go through another router (an asymmetric route), give that router a route to ${formatAddress(client)} via ${exit}, or masquerade the network` : ""}`;
   if (outcome.type === "no_link")
     return [
       failing("link", `no link to ${exit}: ${outcome.reason}. TCP must pass to its Pegasus port (61000 by default)`),
@@ -231,21 +237,25 @@ export function hopsOfProbe(
 
 const CONNECT_FAILURES: Readonly<Record<Exclude<Extract<ResetCode, `connect_${string}`>, "connect_timeout">, string>> =
   {
-    connect_refused: "refused the connection: does a server listen there?",
-    connect_unreachable:
-      "cannot be reached from the exit: the exit has no route to it, or the host is down. Check: ip route get ADDRESS",
+    connect_refused: "refused the connection: does a server listen there, and does its firewall accept the port?",
+    connect_unreachable: `is reported as unreachable to the exit: ${SERVER_QUESTIONS}? The exit must have a route to it`,
     connect_failed: "could not be reached: see the log of arctic-dataplane at the exit",
   };
 
+const isBetweenNetworks = ({ service_id }: PlanService, { routing }: TraceContext): boolean =>
+  routing.services.some((leg) => leg.serviceId === service_id && joinsNetworks(leg));
+
 function tunnelHop(service: PlanService, connection: TracedConnection, context: TraceContext): Hop {
-  const { plan, observation, tunnel, routing } = context;
+  const { plan, observation, tunnel } = context;
   const peer = peerName(service, plan);
   const { probed_at: at, reason } =
     observation.services.find(({ service_id }) => service_id === service.service_id) ?? {};
   const vxlanMtu = observation.peers.find(({ peer_id }) => peer_id === service.peer_id)?.tunnel?.mtu ?? 0;
   const plain = tunnel?.peers.find(({ peerId }) => peerId === service.peer_id)?.plain;
-  const isBetweenNetworks = routing.services.some((leg) => leg.serviceId === service.service_id && joinsNetworks(leg));
-  const mtu = isBetweenNetworks && plain !== undefined && isPlain(plain, connection) ? tunnelBytes(vxlanMtu) : vxlanMtu;
+  const mtu =
+    isBetweenNetworks(service, context) && plain !== undefined && isPlain(plain, connection)
+      ? tunnelBytes(vxlanMtu)
+      : vxlanMtu;
   if (at === undefined) return failing("tunnel", reason ?? `no probe has come back from ${peer} yet`);
   const seconds = Math.round((Date.parse(observation.observed_at) - Date.parse(at)) / 1000);
   return ok(
@@ -266,7 +276,7 @@ async function exitHops(
   if (verdict.type !== "carried") {
     const said = faultAdvice(verdict);
     const general = `${verdict.reason}. Change the service, the access rules or this host's exit policy`;
-    return [failing("exit", said.remedies.length > 0 ? said : general)];
+    return [failing("exit", said.remedies.length > 0 || isBetweenNetworks(service, context) ? said : general)];
   }
   const server = verdict.destination;
   if (joinsNetworks(verdict.legs[0]) && context.host.portForwards.includes(formatAddress(server)))

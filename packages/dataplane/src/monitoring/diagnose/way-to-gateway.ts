@@ -24,6 +24,8 @@ export interface WayToGateway extends Advice {
   /** Whether the machine's packets go to a router other than this host. */
   readonly isBesideRouter: boolean;
   readonly isMissingAtRouter: boolean;
+  /** Whether the machine is in none of this host's subnets, so that a router's firewall sees all its packets. */
+  readonly isBehindRouter: boolean;
 }
 
 export function wayToGateway(machine: IpAddress, remote: IpAddress, context: SiteContext): WayToGateway {
@@ -39,9 +41,9 @@ export function wayToGateway(machine: IpAddress, remote: IpAddress, context: Sit
     router === undefined || destination === undefined
       ? advice(`${from} must send its packets for ${to} via ${via}, by a route of its own or of its default router`)
       : advice(
-          `the router ${router.address}, or ${from} itself, must route ${destination} via ${via}`,
+          `the router ${router.address}, or ${from} itself, must route ${destination} via ${via}, and that router's firewall must let those packets pass`,
           onRouter(router.address, destination, via),
         );
   const isMissingAtRouter = context.missingRoutes.some((one) => formatCidr(one) === destination);
-  return { ...said, isBesideRouter: routes !== undefined, isMissingAtRouter };
+  return { ...said, isBesideRouter: routes !== undefined, isMissingAtRouter, isBehindRouter: connected === undefined };
 }

@@ -163,7 +163,7 @@ describe("on a kernel that cannot forward IPv6 link by link", () => {
 test("a route to a network that the host is in itself is reported", () => {
   const routes = [{ route_id: 1, priority: 0, dest_cidr: "10.71.2.0/24" }];
   expect(faultsOf(plan([service(ROUTED, "entry", { routes })]))).toEqual([
-    "route: its route to 10.71.2.0/24 has no effect, because this host is in that network itself, on wan0",
+    "route: its route to 10.71.2.0/24 has no effect, because this host is in that network itself, on wan0. If two sites have these addresses, map the other site's network: arctic networks update 10.71.2.0/24 --as CIDR",
   ]);
 });
 

@@ -1,5 +1,5 @@
 import { overlaps } from "@arctic/core/match";
-import { type Cidr, formatCidr, isInCidr, parseAddress } from "../../../base/addresses/cidr.ts";
+import { type Cidr, formatCidr, isInCidr, outermost, parseAddress } from "../../../base/addresses/cidr.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import type { HostInfo } from "../../desired/host-info.ts";
 import { connectedNetworksOf } from "../../desired/host-links.ts";
@@ -11,6 +11,8 @@ export interface LanRouter {
   readonly link: string;
   readonly subnet: Cidr;
   readonly address: string;
+  /** The subnets whose requests it may pass on: its own, and the host's other subnets, such as a second VLAN. */
+  readonly clients: readonly Cidr[];
 }
 
 const isLinkLocal = (text: string): boolean => /^(fe80:|169\.254\.)/.test(text);
@@ -20,8 +22,10 @@ export function lanRoutersOf(table: RouteTable, { links, routes }: Pick<HostInfo
   const defaults = routes.filter(({ network }) => network.prefix === 0);
   const hasClients = (subnet: Cidr): boolean =>
     table.unfilteredEntries.length > 0 || table.networks.some(({ real }) => overlaps(real, subnet));
-  const routers = connectedNetworksOf(links).flatMap(({ link, network: subnet }): LanRouter[] => {
-    if (isLinkLocal(formatCidr(subnet)) || !hasClients(subnet)) return [];
+  const subnets = connectedNetworksOf(links).filter(
+    ({ network }) => !isLinkLocal(formatCidr(network)) && hasClients(network),
+  );
+  const routers = subnets.flatMap(({ link, network: subnet }) => {
     const isInSubnet = (text: string): boolean => {
       const address = parseAddress(text);
       return address?.family === subnet.family && (isLinkLocal(text) ? subnet.family === 6 : isInCidr(subnet, address));
@@ -30,5 +34,17 @@ export function lanRoutersOf(table: RouteTable, { links, routes }: Pick<HostInfo
     return address === undefined ? [] : [{ link: link.name, subnet, address }];
   });
   const bySubnet = Map.groupBy(routers, ({ subnet }) => formatCidr(subnet));
-  return [...bySubnet.values()].flatMap((alike) => alike.slice(0, 1));
+  const others = subnets
+    .map(({ network }) => network)
+    .filter((one) => !bySubnet.has(formatCidr(one)) && table.networks.some(({ real }) => overlaps(real, one)));
+  return [...bySubnet.values()]
+    .flatMap((alike) => alike.slice(0, 1))
+    .map((router, _, all) => {
+      const { family } = router.subnet;
+      const isFirst = all.find(({ subnet }) => subnet.family === family) === router;
+      return {
+        ...router,
+        clients: [router.subnet, ...outermost(others.filter((one) => isFirst && one.family === family))],
+      };
+    });
 }
