@@ -7,7 +7,7 @@ import { type Arctic, arcticOn, servicesAt } from "@arctic/testkit/cluster/opera
 import { ADDRESSES, GATEWAYS, type Gateway } from "@arctic/testkit/hosts/backbone.ts";
 import type { World } from "@arctic/testkit/hosts/world.ts";
 import { type Download, serveDownloads } from "@arctic/testkit/traffic/seeded-downloads.ts";
-import { STAGES } from "../../packages/dataplane/src/plan/gateway/ruleset/stages.ts";
+import { KEPT_STAGES, STAGES } from "../../packages/dataplane/src/plan/gateway/ruleset/stages.ts";
 import type { Checks } from "./checks.ts";
 import { connectPhone, expectDeletionsBesideRelease, expectDeviceBesideRelease, expectPhoneWorking } from "./device.ts";
 import { HeldConnections } from "./held-connections.ts";
@@ -181,7 +181,7 @@ async function expectWorking({ world, arctic, download }: Cluster, { name }: Hos
 
 function isBaseChainOutsideStages(line: string): boolean {
   const [, chain] = /^arctic(?:_way_back)? (\w+):\s+type \w+ hook /.exec(line) ?? [];
-  return chain !== undefined && !STAGES.some(({ name }) => name === chain);
+  return chain !== undefined && ![...STAGES, ...KEPT_STAGES].some(({ name }) => name === chain);
 }
 
 /** Compares the upgraded host with the same host after a cleanup and a new start. */

@@ -25,10 +25,12 @@ test("equal tables have no difference", () => {
   expect(nftDifference(tableParts(rulesetFor(routed("entry"))), tableParts(rulesetFor(routed("entry"))))).toBe("");
 });
 
-test("a changed service changes only its own elements", () => {
+test("a changed service changes only its own elements, and forgets the known flows", () => {
   const [before, after] = [to("10.71.3.0/24"), to("10.71.4.0/24")].map((one) => tableParts(rulesetFor(one)));
   if (before === undefined || after === undefined) throw new Error("two were made");
-  expect(nftDifference(before, after).split("\n")).toEqual([
+  const lines = nftDifference(before, after).split("\n");
+  expect(lines.filter((line) => /^delete set .* (entry|exit)_flows[46]_/.test(line))).toHaveLength(4);
+  expect(lines.filter((line) => !/_flows[46]_| (known|learn)_at_/.test(line))).toEqual([
     "delete element inet arctic entry4_d24 { 10.71.3.0 }",
     "add element inet arctic entry4_d24 { 10.71.4.0 : 0x00010012 }",
   ]);

@@ -56,6 +56,9 @@ export const peerTag = (peerIndex: number): string => `0:${peerMark(peerIndex).t
  */
 export const HOST_MARK_MASK = 0xfff00000;
 
+/** All of Arctic's marks have this bit, so one test passes over all other packets. */
+export const HOST_MARK_BIT = 0x00800000;
+
 export const HOST_MARK = {
   /** Routes a reply through the LAN's router. */
   router: 0x00b00000,

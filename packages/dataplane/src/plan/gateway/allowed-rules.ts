@@ -10,14 +10,13 @@
 
 import type { HostConfig } from "../desired/host-info.ts";
 import type { TableParts } from "../nftables/nft.ts";
-import type { Chain } from "../nftables/nft-objects.ts";
+import { type Chain, targetsOf } from "../nftables/nft-objects.ts";
 
 export type Privileges = Pick<HostConfig, "isInUserNamespace">;
 
 const HEADERS = "ether|vlan|arp|ip|ip6|icmp|icmpv6|igmp|th|tcp|udp|udplite|sctp|dccp|ah|esp|comp|gre";
 /** A named field or a raw range of bits, followed by `set`. */
 const PAYLOAD_STATEMENT = new RegExp(`(^| )((${HEADERS}) \\S+|@\\w+,\\d+,\\d+) set `);
-const CHAIN_REFERENCE = /\b(?:jump|goto) (\w+)/g;
 
 /** Whether rules may write header fields. Only code that relies on the effect of such a rule needs to ask. */
 export const allowsHeaderWrites = ({ isInUserNamespace }: Privileges): boolean => isInUserNamespace !== true;
@@ -47,5 +46,3 @@ function pruned(chains: readonly Chain[], select: (rules: readonly string[]) => 
 }
 
 const onlyReturns = (rule: string): boolean => rule.endsWith(" return") && !/\b(set|update|add|delete|log) /.test(rule);
-
-const targetsOf = (rule: string): string[] => [...rule.matchAll(CHAIN_REFERENCE)].map(([, name = ""]) => name);

@@ -134,7 +134,7 @@ function unrestrictedState(plan: NetworkPlan, found: HostInfo, config: HostConfi
         resolver,
         hasGuard: hasTraffic(plan),
       }),
-    returnPath: config.hasInnerNamespace ? keptTable(routes, hostInfo, config) : undefined,
+    returnPath: config.hasInnerNamespace ? keptTable(routes, captures, hostInfo) : undefined,
     // Do not store the routes to devices, because they come and go with the plan.
     exitNetworks: (hostInfo === found ? networks : exitNetworksFrom(routes, found)).map(formatCidr),
     expectedRoutes: expectedRoutesOf(networks, hostInfo),

@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { isWholeProtocol, type Match, type PortRange, PROTOCOLS } from "@arctic/core/match";
 import { type Cidr, formatCidr } from "../../base/addresses/cidr.ts";
 import type { AllowedMatch } from "../contract/route-table.ts";
@@ -9,6 +8,7 @@ import { DIVERT_EXCESS, TRACK_EXCESS } from "./excess-chains.ts";
 import {
   addressIn,
   type Chain,
+  digestOf,
   expiring,
   FAMILIES,
   FAMILY,
@@ -252,8 +252,6 @@ export class AddressSets {
     return `@${name}`;
   }
 }
-
-const digestOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 16);
 
 /**
  * Returns the nft conditions for the matches: one per family and protocol.

@@ -6,6 +6,7 @@ import type { MatchMap, Ruleset } from "../desired/ruleset.ts";
 import { countDenial, type Direction, matchConditions, TO_SERVER } from "./access-chains.ts";
 import { entryCondition, exitConditions } from "./client-sets.ts";
 import { REMEMBER_TUNNELLED } from "./excess-chains.ts";
+import { learn, takeKnown } from "./known-flows.ts";
 import {
   addressIn,
   type Chain,
@@ -61,10 +62,10 @@ export function exitChains(ruleset: Ruleset): Chain[] {
       // host's namespace.
       rules: [`${IS_FIRST} ct label set ${LABEL.masqueraded}`, `meta mark set ${markText(MASQUERADE_MARK)} accept`],
     },
+    { name: "exit_allowed", rules: [...checkService(ruleset, "exit"), learn("exit"), "goto exit_known"] },
     {
-      name: "exit_allowed",
+      name: "exit_known",
       rules: [
-        ...checkService(ruleset, "exit"),
         ...REMEMBER_TUNNELLED,
         "ct mark @masqueraded goto exit_masqueraded",
         // All other packets keep their source, even if untracked, so the source must not be in this exit's own
@@ -108,6 +109,7 @@ export function exitChains(ruleset: Ruleset): Chain[] {
         // Another gateway of the server's network may send the reply.
         ...fromNetworks(ruleset).map((match) => `ct direction reply ct mark @by_rules ${match} accept`),
         "ct direction reply drop",
+        takeKnown("exit"),
         ...ACCEPT_ANSWERS,
         ...FAMILIES.flatMap((family) => [
           `${FAMILY[family].ip} saddr @forbidden${family} drop`,

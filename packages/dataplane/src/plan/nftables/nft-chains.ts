@@ -10,6 +10,7 @@ import { deviceMappingChains, deviceMappingRules } from "./device-mapping-chains
 import { DROP_MUTED_INPUT, ENDPOINT_CHAINS, SIGNALS_AND_MUTED_OUTPUT } from "./endpoint-chains.ts";
 import { excessChains, TAKE_EXCESS_SIGNALS } from "./excess-chains.ts";
 import { exitChains, fromNetworks } from "./exit-chains.ts";
+import { learn, takeKnown } from "./known-flows.ts";
 import { mappingChains } from "./mapping-chains.ts";
 import { type Chain, entryLookup, FAMILIES, FAMILY, ICMPV6, PRIORITY } from "./nft-objects.ts";
 import {
@@ -89,7 +90,9 @@ function entryChains(ruleset: Ruleset): Chain[] {
         ...(ruleset.sharedMarks.length === 0 ? [] : [`meta mark & ${markText(PEER_MASK)} == 0 jump shared`]),
         ...checkService(ruleset, "entry"),
         "meta mark @without_tunnel reject with icmpx type host-unreachable",
-        "ct mark set meta mark goto choose_carrier",
+        "ct mark set meta mark",
+        learn("entry"),
+        "goto choose_carrier",
       ],
     },
   ];
@@ -146,7 +149,7 @@ function prerouting(ruleset: Ruleset): Chain[] {
         ...tunnelLinks(ruleset).map((link) => `iifname ${link} goto from_tunnel`),
         // The short cuts for the flows that already use the tunnel. Pegasus has no socket for them.
         `${IS_TUNNELLED} ct direction reply goto replies`,
-        `${IS_TUNNELLED} ct mark & ${markText(ENTRY_ROLE)} != 0 goto entry_routes`,
+        `${IS_TUNNELLED} ct mark & ${markText(ENTRY_ROLE)} != 0 goto entry_again`,
         ...DROP_MUTED_INPUT,
         `iifname "${VETH.inner.name}" meta mark ${markText(TPROXY_MARK)} accept`,
         TAKE_OPEN_CONNECTIONS,
@@ -165,6 +168,7 @@ function prerouting(ruleset: Ruleset): Chain[] {
         "goto entry_routes",
       ],
     },
+    { name: "entry_again", rules: [takeKnown("entry"), "goto entry_routes"] },
     {
       name: "entry_routes",
       rules: [

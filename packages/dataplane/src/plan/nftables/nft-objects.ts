@@ -1,3 +1,4 @@
+import { createHash } from "node:crypto";
 import { type Cidr, formatAddress, formatCidr, maskAddress, outermost, parseCidr } from "../../base/addresses/cidr.ts";
 import { markText, peerTag } from "../desired/mark.ts";
 import type { MatchElement, MatchMap, Ruleset } from "../desired/ruleset.ts";
@@ -17,6 +18,10 @@ export interface Chain {
   readonly hook?: Hook;
   readonly rules: readonly string[];
 }
+
+/** The chains that a rule leads to. */
+export const targetsOf = (rule: string): string[] =>
+  [...rule.matchAll(/\b(?:jump|goto) (\w+)/g)].map(([, name = ""]) => name);
 
 /** Where the kernel calls a base chain. Lower priorities come first. */
 export interface Hook {
@@ -184,3 +189,6 @@ export const IS_FIRST = "ct status & confirmed == 0";
 export function expiring(timeout: string): string {
   return `flags dynamic,timeout; timeout ${timeout}`;
 }
+
+/** For the name of a set that must be replaced when the text changes. */
+export const digestOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 16);

@@ -5,6 +5,7 @@ import { accessParts } from "./access-chains.ts";
 import { clientSets } from "./client-sets.ts";
 import { ENDPOINT_SETS } from "./endpoint-chains.ts";
 import { EXCESS_SETS } from "./excess-chains.ts";
+import { knownFlowParts } from "./known-flows.ts";
 import { chains } from "./nft-chains.ts";
 import {
   type Chain,
@@ -83,10 +84,9 @@ export function joinedParts(parts: readonly TableParts[]): TableParts {
 /** Builds the inner table's contents. The counters start at `counts`, or at zero. */
 export function tableParts(ruleset: Ruleset, counts?: Counts): TableParts {
   const access = accessParts(ruleset);
-  return {
-    sets: [...sets(ruleset, counts), ...access.sets],
-    chains: [...access.chains, ...chains(ruleset)],
-  };
+  const deciding = { sets: [...sets(ruleset), ...access.sets], chains: [...access.chains, ...chains(ruleset)] };
+  const counted = set(COUNTED, "ct_dir . mark; counter", countedElements(ruleset, counts));
+  return joinedParts([{ sets: [counted], chains: [] }, deciding, knownFlowParts(deciding)]);
 }
 
 /** The table as text. */
@@ -114,7 +114,7 @@ function countedElements({ countedMarks }: Ruleset, counts: Counts | undefined):
   );
 }
 
-function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
+function sets(ruleset: Ruleset): NftSet[] {
   const map = (name: string, type: string, elements: readonly NftElement[]): NftSet => ({
     kind: "map",
     name,
@@ -122,7 +122,6 @@ function sets(ruleset: Ruleset, counts: Counts | undefined): NftSet[] {
     elements,
   });
   return [
-    set(COUNTED, "ct_dir . mark; counter", countedElements(ruleset, counts)),
     set(
       "tunnel_flows",
       "classid . mark",

@@ -3,7 +3,6 @@ import { UDP_TIMEOUTS_TIMING } from "../../base/timing/nftables.ts";
 import type { HostConfig, HostInfo } from "../desired/host-info.ts";
 import { UDP_TIMEOUT } from "../desired/names.ts";
 import { UDP_TIMEOUT_S } from "../desired/veth.ts";
-import type { TableParts } from "./nft.ts";
 import { expiring, FAMILIES, FAMILY, type NftSet, setOf, setText } from "./nft-objects.ts";
 
 /**
@@ -27,13 +26,14 @@ export function replacedUdpTimeout(
   return isNat && usualSeconds < Number(UDP_TIMEOUT_S) ? usualSeconds : undefined;
 }
 
-/** @param usualSeconds the result of {@link replacedUdpTimeout}. */
-export function udpTimeoutParts(usualSeconds: number): TableParts {
+/**
+ * Returns the rules for the first datagram of a flow, and their sets.
+ * @param usualSeconds the result of {@link replacedUdpTimeout}.
+ */
+export function udpTimeoutParts(usualSeconds: number): { sets: NftSet[]; rules: string[] } {
   const timeout = timeoutObject(Math.max(UDP_TIMEOUTS_TIMING.leastSeconds, usualSeconds));
   const shorten = `ct timeout set "${timeout.name}" return`;
   const rules = [
-    "meta l4proto != udp return",
-    "ct status & confirmed != 0 return",
     `udp dport 53 ${shorten}`,
     `udp sport < 1024 ${shorten}`,
     ...FAMILIES.map(
@@ -44,7 +44,7 @@ export function udpTimeoutParts(usualSeconds: number): TableParts {
   const meters = FAMILIES.map((family) =>
     setOf(`udp_rate${family}`, `${FAMILY[family].type} . inet_service; ${expiring("1m")}`, []),
   );
-  return { sets: [timeout, ...meters], chains: [{ name: "udp_timeout", rules }] };
+  return { sets: [timeout, ...meters], rules };
 }
 
 /** Whether the kernel was built with CONFIG_NF_CONNTRACK_TIMEOUT. The check changes nothing. */

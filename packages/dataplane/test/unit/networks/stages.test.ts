@@ -1,12 +1,18 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { HOST_MARK, LABEL, markText, VETH_ZONE } from "../../../src/plan/desired/mark.ts";
-import { REPAIR_HOOK, STAGES, STEERING_HOOK } from "../../../src/plan/gateway/ruleset/stages.ts";
+import { HOST_MARK, HOST_MARK_BIT, LABEL, markText, VETH_ZONE } from "../../../src/plan/desired/mark.ts";
+import {
+  KEPT_STAGES,
+  REPAIR_HOOK,
+  STAGES,
+  STEERING_HOOK,
+  type Stage,
+} from "../../../src/plan/gateway/ruleset/stages.ts";
 import type { Chain } from "../../../src/plan/nftables/nft-objects.ts";
 import { GATEWAYS, stateOfGateway } from "./gateways.ts";
 
 const PAGE = readFileSync(new URL("../../../../../docs/reference/host-ruleset.md", import.meta.url), "utf8");
-const STEPS = new Set<string>(STAGES.flatMap(({ steps }) => steps));
+const STEPS = new Set<string>([...STAGES, ...KEPT_STAGES].flatMap(({ steps }) => steps));
 
 /** The cells of each row in the tables below a heading, without backticks. */
 function rowsBelow(heading: string): string[][] {
@@ -31,7 +37,9 @@ function reachedFrom(name: string, chains: readonly Chain[]): Chain[] {
 }
 
 test("the chains of each hook have rising priorities, so their order is defined", () => {
-  for (const stages of Map.groupBy(STAGES, ({ hook }) => hook).values()) {
+  for (const stages of [STAGES, KEPT_STAGES].flatMap((all) => [
+    ...Map.groupBy<string, Stage>(all, ({ hook }) => hook).values(),
+  ])) {
     const priorities = stages.map(({ priority }) => priority);
     expect(priorities).toEqual([...new Set(priorities)].sort((a, b) => a - b));
   }
@@ -39,12 +47,18 @@ test("the chains of each hook have rising priorities, so their order is defined"
   expect(places).toEqual([...new Set(places)]);
 });
 
-test("a short cut visits steps of its own stage, in the stage's order", () => {
-  const stages = STAGES.filter((stage) => "shortCuts" in stage);
-  expect(stages.length).toBeGreaterThan(0);
-  for (const { steps, shortCuts } of stages)
-    for (const visited of Object.values(shortCuts))
-      expect(steps.filter((name) => visited.includes(name))).toEqual(visited);
+test("all marks have the bit by which other packets skip Arctic's rules", () => {
+  expect(Object.values(HOST_MARK).filter((mark) => (mark & HOST_MARK_BIT) === 0)).toEqual([]);
+});
+
+test("a router's own traffic passes six base chains and five routing rules of a gateway with networks and rules", () => {
+  const { host, returnPath } = stateOfGateway(GATEWAYS["networks-and-rules"]);
+  const passed = [...(host.table?.().chains ?? []), ...(returnPath?.chains ?? [])].filter(
+    ({ hook }) => hook?.type === "filter" && ["prerouting", "forward", "postrouting"].includes(hook.hook),
+  );
+  expect(passed).toHaveLength(6);
+  const skipped = ({ priority }: { priority: number }) => (priority > 898 && priority < 902) || priority > 32766;
+  expect(host.rules.filter((rule) => rule.family === 4 && !skipped(rule))).toHaveLength(5);
 });
 
 test("no two marks or labels have the same number", () => {
@@ -63,7 +77,9 @@ describe.each(tables)("in the table of the gateway $name", ({ chains }) => {
   const stages = chains.filter(({ hook }) => hook !== undefined);
 
   test("each base chain is a stage, and no two features declare the same chain", () => {
-    expect(STAGES.map(({ name }) => name)).toEqual(expect.arrayContaining(stages.map(({ name }) => name)));
+    expect([...STAGES, ...KEPT_STAGES].map(({ name }) => name)).toEqual(
+      expect.arrayContaining(stages.map(({ name }) => name)),
+    );
     const names = chains.map(({ name }) => name);
     expect(names).toEqual([...new Set(names)]);
   });
@@ -80,14 +96,14 @@ describe.each(tables)("in the table of the gateway $name", ({ chains }) => {
 describe("docs/reference/host-ruleset.md", () => {
   test("lists each stage with its hook, priority and steps, in their order", () => {
     expect(rowsBelow("Stages")).toEqual(
-      STAGES.map(({ name, hook, type, priority, steps }) => [name, hook, type, `${priority}`, steps.join(", ")]),
+      STAGES.map(({ name, type, priority, steps }) => [name, type, `${priority}`, steps.join(", ")]),
     );
   });
 
   test("explains each step", () => {
     expect(
       rowsBelow("Steps")
-        .map(([name]) => name)
+        .flatMap(([names = ""]) => names.split(", "))
         .sort(),
     ).toEqual([...STEPS].sort());
   });

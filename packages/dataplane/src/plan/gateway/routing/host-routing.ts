@@ -9,7 +9,7 @@ import type {
 } from "../../desired/desired.ts";
 import { familiesOf, type HostConfig, type HostInfo } from "../../desired/host-info.ts";
 import { vrfsOf } from "../../desired/host-links.ts";
-import { HOST_MARK, HOST_MARK_MASK } from "../../desired/mark.ts";
+import { HOST_MARK, HOST_MARK_BIT, HOST_MARK_MASK } from "../../desired/mark.ts";
 import {
   DEVICE_LINK,
   DEVICE_TABLES,
@@ -46,8 +46,11 @@ export interface RoutingInput {
 
 /** The order of the rules. Each step has its own priority. */
 const STEPS = [
+  "first",
+  "unmarked",
   "hairpin",
   "marked",
+  "own_exempt",
   "exempt",
   "interfaces",
   "networks",
@@ -60,7 +63,7 @@ const STEPS = [
 ] as const;
 type Step = (typeof STEPS)[number];
 
-const USUAL_PRIORITY = 900;
+const USUAL_PRIORITY = 897;
 /** After the kernel's own last rule. */
 const LAST_PRIORITY = 32_768;
 const FIRST_SOURCE_TABLE = 1_000_000;
@@ -119,9 +122,10 @@ function firstPriority(family: 4 | 6, { foreignRulePriorities }: HostInfo): numb
 function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
   const { captures, openedLinks, hasExits, config, hostInfo } = input;
   const marked = (mark: number): Match => ({ mark, mask: HOST_MARK_MASK });
-  const hasNetworks = captures.routes.some(({ destination }) => destination.family === family);
+  const destinations = captures.routes.map(({ destination }) => destination).filter((one) => one.family === family);
+  const hasNetworks = destinations.length > 0;
   const own = { inLink: "lo" };
-  const exempt = captures.exempt
+  const exempt: Match[] = captures.exempt
     .filter((endpoint) => endpoint.family === family)
     .map(({ address, port, protocol, isOwnOnly }) => ({
       ...(isOwnOnly ? own : {}),
@@ -136,6 +140,9 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
     neighbours: [{ link: VETH.host.name, address: VETH_GATEWAY[family], mac: VETH.inner.mac, owner }],
     routes: intoVeth(family, VETH_TABLE, "default"),
     rules: [
+      // The kernel walks the rules twice for each packet that it forwards. Most have no mark, and skip the next three steps.
+      rule("first", own, "hairpin"),
+      rule("unmarked", { mark: 0, mask: HOST_MARK_BIT }, "exempt"),
       rule("hairpin", marked(HOST_MARK.hairpin), VETH_TABLE),
       rule("hairpin", { ...marked(HOST_MARK.veth), inLink: VETH.host.name }, "exempt"),
       rule("marked", marked(HOST_MARK.veth), VETH_TABLE),
@@ -144,14 +151,18 @@ function fixedParts(family: 4 | 6, rule: MakeRule, input: RoutingInput): Parts {
         : [rule("marked", { destination: inner.split("/")[0] ?? "" }, VETH_TABLE)]),
       // A flowtable looks up the route for a connection's replies by the interface alone.
       ...(hasExits ? [rule("marked", { outLink: VETH.host.name }, VETH_TABLE)] : []),
-      rule("exempt", marked(HOST_MARK.ordinary), "end"),
+      rule("own_exempt", marked(HOST_MARK.ordinary), "end"),
+      ...(hasNetworks ? ownExempt.map((match) => rule("own_exempt", match, "end")) : []),
+      rule("exempt", {}, "nop"),
       ...(vrfsOf(hostInfo.links).length === 0 ? [] : [rule("exempt", { isInVrf: true }, "end")]),
       ...(hasNetworks
-        ? [...ownExempt, ...exempt, ...policyExemptions(family, captures)].map((match) => rule("exempt", match, "end"))
+        ? [...exempt, ...policyExemptions(family, captures)].map((match) =>
+            rule(match.inLink === own.inLink ? "own_exempt" : "exempt", match, "end"),
+          )
         : []),
       // Skip /0 routes for the host's own packets. They would capture its traffic to its peers, its name server and its
       // operator.
-      ...(hasNetworks ? [rule("own", own, "end")] : []),
+      ...(destinations.some(({ prefix }) => prefix === 0) ? [rule("own", own, "end")] : []),
       rule("end", {}, "nop"),
       ...(input.hasDevices && family === 4
         ? [
@@ -179,10 +190,12 @@ function routerParts(family: 4 | 6, rule: MakeRule, { routers, hasDevices }: Rou
   const inTable = { family, table: ROUTER_TABLE, owner };
   return {
     routes: [
-      ...own.flatMap(({ link, subnet, address }): DesiredRoute[] => [
-        { ...inTable, type: "unicast", destination: formatCidr(subnet), gateway: address, link },
-        { ...inTable, type: "throw", destination: formatCidr(subnet), metric: LAST_RESORT_METRIC },
-      ]),
+      ...own.flatMap(({ link, clients, address }) =>
+        clients.map(formatCidr).flatMap((destination): DesiredRoute[] => [
+          { ...inTable, type: "unicast", destination, gateway: address, link },
+          { ...inTable, type: "throw", destination, metric: LAST_RESORT_METRIC },
+        ]),
+      ),
       ...intoVeth(family, ROUTER_TABLE, "default"),
     ],
     rules: [
@@ -198,7 +211,7 @@ function routerParts(family: 4 | 6, rule: MakeRule, { routers, hasDevices }: Rou
  */
 function deviceIpv6Parts(rule: MakeRule): Parts {
   const rules = [
-    rule("hairpin", { inLink: DEVICE_LINK }, "blackhole"),
+    rule("first", { inLink: DEVICE_LINK }, "blackhole"),
     rule("hairpin", { inLink: "lo" }, DEVICE_TABLES.open),
   ];
   return { routes: [], rules };

@@ -46,7 +46,7 @@ const REFUSE = ["meta l4proto tcp reject with tcp reset", "reject with icmpx typ
 /**
  * Refuses the devices' IPv6, which Arctic does not carry. The refusal makes their programs fall back to IPv4 at once.
  */
-const IPV6_STEP = step("device_ipv6", [`iifname != ${DEVICE_NAME} return`, "meta nfproto ipv4 return", ...REFUSE]);
+const IPV6_STEP = step("device_ipv6", REFUSE, `iifname ${DEVICE_NAME} meta nfproto ipv6`);
 
 /**
  * Drops a device's packets that the main table has not marked. It belongs in the table that survives a flush. It is
@@ -63,17 +63,13 @@ export const DEVICE_GUARD: TableParts = {
 
 const ROUTING_STEPS: readonly Chain[] = [
   step("device_marks", [
-    `iifname ${VETH_NAME} return`,
-    `meta mark & ${markText(HOST_MARK_MASK)} == ${markText(HOST_MARK.veth)} return`,
     `iifname ${DEVICE_NAME} ${setMark(HOST_MARK.device)}`,
-    `ip daddr @devices4 ${setMark(HOST_MARK.device)}`,
+    `ip daddr @devices4 iifname != ${VETH_NAME} ${setMark(HOST_MARK.device)}`,
   ]),
-  // A second safeguard, in addition to the routes to devices. The label lets `outdated_flows` stop a flow once its
-  // device is deleted.
+  // The label lets `outdated_flows` stop a flow once its device is deleted.
   step("device_routed", [
     `iifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
     `oifname ${DEVICE_NAME} ${IS_FIRST} ct label set ${LABEL.device}`,
-    `oifname != { ${DEVICE_NAME}, ${VETH_NAME}, "lo" } ip daddr @devices4 drop`,
   ]),
 ];
 
@@ -157,28 +153,34 @@ function verdictChains({ table, site, links, containers, config }: DeviceInput, 
       "jump device_rules",
       "goto device_denied",
     ]),
-    step("device_input", [
-      `iifname != ${DEVICE_NAME} return`,
-      ...(table.hasResolver ? [`${REDIRECTED_QUERY} accept`] : []),
-      // Label the flow here for `arctic top`, because a flow to the host's own programs never reaches `device_routed`.
-      `${IS_FIRST} ct label set ${LABEL.device}`,
-      ...answers,
-      ...allowedHostMatches(hostAccess).map((match) => `${match} jump device_rules`),
-      "goto device_denied",
-    ]),
+    step(
+      "device_input",
+      [
+        ...(table.hasResolver ? [`${REDIRECTED_QUERY} accept`] : []),
+        // Label the flow here for `arctic top`, because a flow to the host's own programs never reaches `device_routed`.
+        `${IS_FIRST} ct label set ${LABEL.device}`,
+        ...answers,
+        ...allowedHostMatches(hostAccess).map((match) => `${match} jump device_rules`),
+        "goto device_denied",
+      ],
+      `iifname ${DEVICE_NAME}`,
+    ),
     { name: "device_own_rules", rules: ["jump device_rules", "drop"] },
-    step("device_own", [
-      `oifname != ${DEVICE_NAME} return`,
-      ...containers.map(({ link }) => `iifname "${link}" goto device_own_rules`),
-      "iif != 0 return",
-      // Let the refusals from `device_ipv6` pass.
-      "meta nfproto ipv6 ct direction reply return",
-      // This step runs after source NAT, so the host's own source may already be mapped.
-      ...ipv4In("saddr", table.mappedForDevices.length === 0 ? [] : ownMapped).map(
-        (match) => `${match} goto device_own_rules`,
-      ),
-      "fib saddr type local goto device_own_rules",
-    ]),
+    step(
+      "device_own",
+      [
+        ...containers.map(({ link }) => `iifname "${link}" goto device_own_rules`),
+        "iif != 0 return",
+        // Let the refusals from `device_ipv6` pass.
+        "meta nfproto ipv6 ct direction reply return",
+        // This step runs after source NAT, so the host's own source may already be mapped.
+        ...ipv4In("saddr", table.mappedForDevices.length === 0 ? [] : ownMapped).map(
+          (match) => `${match} goto device_own_rules`,
+        ),
+        "fib saddr type local goto device_own_rules",
+      ],
+      `oifname ${DEVICE_NAME}`,
+    ),
   ];
 }
 

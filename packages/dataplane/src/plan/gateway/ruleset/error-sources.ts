@@ -12,7 +12,7 @@
 import { formatAddress, type IpAddress } from "../../../base/addresses/cidr.ts";
 import { LABEL } from "../../desired/mark.ts";
 import { INNER_ADDRESS } from "../../desired/veth.ts";
-import { addressIn, type Chain, FAMILIES, FAMILY } from "../../nftables/nft-objects.ts";
+import { addressIn, type Chain, FAMILIES, FAMILY, ICMPV6 } from "../../nftables/nft-objects.ts";
 import type { Captures } from "../routing/captures.ts";
 import { DEVICE_NAME, OUR_LINKS } from "./expressions.ts";
 import { step } from "./stages.ts";
@@ -40,11 +40,14 @@ const QUOTED_DIRECTION = { reply: "original", original: "reply" } as const;
 export function errorSourceChains({ captures, devices, logGroup }: ErrorSourceInput): Chain[] {
   const remote = captures.routes.map(({ destination }) => destination);
   return [
-    step("error_sources", [
-      `oifname ${OUR_LINKS} return`,
-      ...FAMILIES.map((family) => `${IS_UNDELIVERABLE[family]} goto undeliverable`),
-      ...(devices?.ownAddress === undefined ? [] : [ownHopRule(devices.ownAddress)]),
-    ]),
+    step(
+      "error_sources",
+      [
+        ...FAMILIES.map((family) => `${IS_UNDELIVERABLE[family]} goto undeliverable`),
+        ...(devices?.ownAddress === undefined ? [] : [ownHopRule(devices.ownAddress)]),
+      ],
+      `meta l4proto { icmp, ${ICMPV6} } oifname != ${OUR_LINKS}`,
+    ),
     {
       name: "undeliverable",
       rules: [

@@ -10,6 +10,9 @@ export const VETH_NAME = `"${VETH.host.name}"`;
 export const OUR_LINKS = `"${VXLAN_PREFIX}*"`;
 export const DEVICE_NAME = `"${DEVICE_LINK}"`;
 
+/** Matches a packet that leaves the host, but not into the veth. */
+export const LEAVES = `oifname != ${OUR_LINKS} oifname != "lo"`;
+
 /** An anonymous set of interface names. */
 export const linkSet = (links: Iterable<string>): string => `{ ${[...links].map((link) => `"${link}"`).join(", ")} }`;
 

@@ -5,7 +5,7 @@ import type { TableParts } from "../../nftables/nft.ts";
 import { addressIn, FAMILIES, FAMILY, keyExpression, setOf } from "../../nftables/nft-objects.ts";
 import type { OpenedLinks } from "../routing/forwarding.ts";
 import { longestFirst, returnBy } from "../routing/route-lookups.ts";
-import { DEVICE_NAME, linkSet, OUR_LINKS, VETH_NAME } from "./expressions.ts";
+import { DEVICE_NAME, LEAVES, linkSet, OUR_LINKS, VETH_NAME } from "./expressions.ts";
 import { step } from "./stages.ts";
 
 /**
@@ -73,12 +73,12 @@ export function forwardCheckParts({
         "reject with icmpx type host-unreachable",
       ],
     },
-    {
-      // A packet from the host's own LAN is in a routing loop if it returns from a service and would enter a service
-      // again.
-      name: "loop_check",
-      rules: addressIn("saddr", lans).map((match) => `${match} goto routing_loop`),
-    },
+    // A packet from the host's own LAN is in a routing loop if it returns from a service and would enter a service again.
+    step(
+      "routing_loops",
+      addressIn("saddr", lans).map((match) => `${match} goto routing_loop`),
+      `ct state new iifname ${VETH_NAME} oifname ${VETH_NAME}`,
+    ),
     // Drop other packets silently: an ICMP error to a server in the lost network would also follow the default route,
     // and it quotes the packet.
     {
@@ -90,22 +90,23 @@ export function forwardCheckParts({
       rules: longestFirst([...returnBy(inside, ({ network }) => network.prefix + 0.5), ...refusals]),
     },
     // The host's own errors about a packet from a lost network would follow the default route too.
-    step("own_errors", [
-      `oifname ${OUR_LINKS} return`,
-      'oifname "lo" return',
-      ...ERRORS.map((match) => `${match} goto to_exit_networks`),
-    ]),
-    step("forwarded", [
-      `iifname ${VETH_NAME} oifname ${VETH_NAME} ct state new goto loop_check`,
-      `oifname ${OUR_LINKS} return`,
-      `iifname ${OUR_LINKS} goto to_exit_networks`,
-      ...(hasDevices ? [`iifname ${DEVICE_NAME} jump to_exit_networks`] : []),
-      ...(serviceLinks.length === 0 ? [] : [`iifname ${linkSet(serviceLinks)} drop`]),
-      // If the host loses its address in a LAN, the servers' replies to that address would follow the default route.
-      ...withinOne(exitNetworks, lans).map((match) => `${match} jump to_exit_networks`),
-      ...(closed.length === 0 ? [] : [`oifname ${DEVICE_NAME} return`]),
-      ...closed,
-    ]),
+    step(
+      "own_errors",
+      ERRORS.map((match) => `${match} ${LEAVES} jump to_exit_networks`),
+    ),
+    step(
+      "forwarded",
+      [
+        `iifname ${OUR_LINKS} goto to_exit_networks`,
+        ...(hasDevices ? [`iifname ${DEVICE_NAME} jump to_exit_networks`] : []),
+        ...(serviceLinks.length === 0 ? [] : [`iifname ${linkSet(serviceLinks)} drop`]),
+        // If the host loses its address in a LAN, the servers' replies to that address would follow the default route.
+        ...withinOne(exitNetworks, lans).map((match) => `${match} jump to_exit_networks`),
+        ...(closed.length === 0 ? [] : [`oifname ${DEVICE_NAME} return`]),
+        ...closed,
+      ],
+      `oifname != ${OUR_LINKS}`,
+    ),
   ];
   const sets = FAMILIES.map((family) =>
     setOf(routingLoopSet(family), `${FAMILY[family].type}; size 8; flags dynamic,timeout; timeout 10m`, []),

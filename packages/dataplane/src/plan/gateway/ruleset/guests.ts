@@ -50,10 +50,7 @@ export function guestParts(
   );
   return {
     sets: [],
-    chains: [
-      ...bridgeZoneChains(table, captures, links),
-      ...(sources.length === 0 ? [] : [step("container_source", sources)]),
-    ],
+    chains: [...bridgeZoneChains(table, captures, links), step("container_source", sources)],
   };
 }
 
@@ -71,12 +68,15 @@ function bridgeZoneChains({ devices }: RouteTable, { routes }: Captures, links: 
       mac,
       ...links.filter(({ kind, lower }) => kind === "macvlan" && lower === name).map((link) => link.mac),
     ];
-    return `iifname "${name}" ether daddr != { ${own.join(", ")} } goto bridged`;
+    return `iifname "${name}" ether daddr != { ${own.join(", ")} }`;
   });
   const matches = [...addressIn("daddr", far), ...addressIn("saddr", far), ...errorsAbout(far), IS_TRACE];
   return [
-    step("bridge_zone", crossing),
-    { name: "bridged", rules: matches.map((match) => `${match} ct zone set ${BRIDGE_ZONE}`) },
+    step(
+      "bridge_zone",
+      matches.map((match) => `${match} ct zone set ${BRIDGE_ZONE}`),
+      ...crossing,
+    ),
   ];
 }
 

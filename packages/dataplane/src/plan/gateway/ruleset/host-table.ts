@@ -1,9 +1,11 @@
+import { contains } from "@arctic/core/match";
 import type { SiteReport } from "../../contract/gateway-report.ts";
 import type { RouteTable } from "../../contract/route-table.ts";
 import type { HostConfig, HostInfo } from "../../desired/host-info.ts";
 import { devicePortOf } from "../../desired/host-info.ts";
 import type { Ruleset } from "../../desired/ruleset.ts";
 import { joinedParts, type TableParts } from "../../nftables/nft.ts";
+import { IS_FIRST } from "../../nftables/nft-objects.ts";
 import { TAKE_OPEN_CONNECTIONS } from "../../nftables/pegasus-chains.ts";
 import { replacedUdpTimeout, udpTimeoutParts } from "../../nftables/udp-timeouts.ts";
 import type { Captures } from "../routing/captures.ts";
@@ -20,9 +22,10 @@ import { deviceTunnelSteps, leakGuard, OUTDATED_FLOW_STEPS } from "./leak-guard.
 import { lanMasqueradeStep, ownAddresses, ownNetworkParts } from "./own-networks.ts";
 import { refusedDatagramParts } from "./refused-datagrams.ts";
 import { RESOLVER_GUARD, resolverParts } from "./resolver.ts";
-import { RETURN_PATH } from "./return-path.ts";
+import { keptReturnPath, RETURN_PATH, SERVICE_OWN_RETURN } from "./return-path.ts";
 import { hostClientStep, replyGuard, untrackedReturnParts } from "./service-replies.ts";
-import { bystanderExemptions, type Exemptions, step, withStages } from "./stages.ts";
+import { NOT_OURS, notRouted, type ShortCuts, shortCutsOf } from "./short-cuts.ts";
+import { KEPT_STAGES, STAGES, type Stage, step, withStages } from "./stages.ts";
 import { stunSteps, tunnelFragmentParts } from "./tunnel-port.ts";
 import { ANSWER_GUARD, UDP_ANSWERS } from "./udp-answers.ts";
 import { vethTrafficParts } from "./veth-traffic.ts";
@@ -58,7 +61,7 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   const devices = hasDevices ? { ownAddress: ownAddresses(table, links, 4)[0] } : undefined;
   const containers = containersOf(table, captures, links);
   const parts: TableParts[] = [
-    { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, config) },
+    { sets: lookups.map(({ set }) => set), chains: leakGuard(lookups, captures, hasDevices, config) },
     { sets: [], chains: [...OUTDATED_FLOW_STEPS, ...replyGuard(table, routes), ...deviceTunnelSteps(captures)] },
     RETURN_PATH,
     { sets: [], chains: hostClientStep(table, captures) },
@@ -73,21 +76,22 @@ export function hostTable(ruleset: HostRuleset): TableParts {
   ];
   if (inner.masqueraded.length > 0 && config.errorLogGroup !== undefined)
     parts.push({ sets: [], chains: [masqueradedTooBigStep(config.errorLogGroup)] });
+  if (table.serviceExits.length > 0) parts.push(SERVICE_OWN_RETURN);
   if (hasExits) parts.push(UDP_ANSWERS, untrackedReturnParts(table.serviceExits, routes, captures));
   if (inner.masqueraded.length > 0 || hasDevices) parts.push({ sets: [], chains: [lanMasqueradeStep(site)] });
   if (config.hasInnerNamespace) parts.push(refusedDatagramParts(table, config.hostDenialLogGroup));
   const udpTimeout = replacedUdpTimeout(hasExits, hostInfo, config);
-  if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutParts(udpTimeout));
+  if (udpTimeout !== undefined && config.hasCtTimeouts === true) parts.push(udpTimeoutStep(udpTimeout));
   if (hasDevices) parts.push(deviceParts({ table, site, links, containers, config }));
   if (hasDevices && table.access?.devices?.is_shared) parts.push(sharedAddressParts(devicePort));
   if (ruleset.resolver !== undefined) parts.push(resolverParts(ruleset.resolver, hasDevices, containers));
   if (config.hasInnerNamespace && hostInfo.hasWorkersInHostNamespace) parts.push(DRAINING);
   parts.push(...[internetIpv6Parts(table, hostInfo) ?? []].flat());
-  return staged(parts, config, bystanderExemptions(links));
+  return staged(STAGES, parts, shortCutsOf(links, config.tunnelPort));
 }
 
 /** The table of a relay that carries no traffic of its own. */
-export const relayTable = (config: HostConfig): TableParts => staged([{ sets: [], chains: stunSteps(config) }], config);
+export const relayTable = (config: HostConfig): TableParts => staged(STAGES, [{ sets: [], chains: stunSteps(config) }]);
 
 /**
  * The table that survives a firewall reload. Undefined if the host has no exits, no devices, no resolver and no
@@ -96,21 +100,28 @@ export const relayTable = (config: HostConfig): TableParts => staged([{ sets: []
  * Only services get the answer guard, which drops answers for two minutes after a request, even if the plan changes
  * meanwhile. Rules do not need it, because the host captures all packets to their clients.
  */
-export function keptTable(table: RouteTable, hostInfo: HostInfo, config: HostConfig): TableParts | undefined {
+export function keptTable(table: RouteTable, captures: Captures, hostInfo: HostInfo): TableParts | undefined {
+  // The routes alone lead to the clients of rules, except where one of the host's own routes takes precedence.
+  const rivals = captures.hostRoutes.filter(({ network }) => captures.foreign.some((one) => contains(one, network)));
   const parts = [
-    ...(needsReturnPath(table) ? [RETURN_PATH] : []),
+    ...(needsReturnPath(table) ? [keptReturnPath(table.serviceExits.length + rivals.length > 0)] : []),
     ...(table.serviceExits.length > 0 ? [ANSWER_GUARD] : []),
     ...(table.access?.devices === undefined ? [] : [DEVICE_GUARD]),
     ...(table.hasResolver ? [RESOLVER_GUARD] : []),
     ...[internetIpv6Parts(table, hostInfo) ?? []].flat(),
   ];
-  const { forward = [] } = bystanderExemptions(hostInfo.links);
-  return parts.length === 0 ? undefined : staged(parts, config, { forward });
+  const { forward = [] } = notRouted(hostInfo.links);
+  return parts.length === 0 ? undefined : staged(KEPT_STAGES, parts, { not_routed: { forward }, not_ours: NOT_OURS });
 }
 
 /** Whether requests come out of the veth: requests of exits, or requests from devices to mapped addresses. */
 export const needsReturnPath = (table: RouteTable): boolean =>
   table.legsBy("exit").length > 0 || table.mappedForDevices.length > 0;
+
+function udpTimeoutStep(usualSeconds: number): TableParts {
+  const { sets, rules } = udpTimeoutParts(usualSeconds);
+  return { sets, chains: [step("udp_timeout", rules, `${IS_FIRST} meta l4proto udp iif != 0`)] };
+}
 
 /** Keeps the open connections of former workers that run in the host's namespace. */
 const DRAINING: TableParts = { sets: [], chains: [step("former_workers", [TAKE_OPEN_CONNECTIONS])] };
@@ -123,7 +134,7 @@ function sharedAddressParts(devicePort = 0): TableParts {
   return { sets: [], chains: [step("device_shared_address", [`udp sport ${devicePort} ct direction original drop`])] };
 }
 
-function staged(parts: readonly TableParts[], { tunnelPort }: HostConfig, exemptions?: Exemptions): TableParts {
+function staged(stages: readonly Stage[], parts: readonly TableParts[], shortCuts: ShortCuts = {}): TableParts {
   const { sets, chains } = joinedParts(parts);
-  return { sets, chains: withStages(chains, tunnelPort, exemptions) };
+  return { sets, chains: withStages(stages, chains, shortCuts) };
 }

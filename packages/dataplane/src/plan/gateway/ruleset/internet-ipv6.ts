@@ -38,8 +38,6 @@ export function internetIpv6Parts({ access }: Pick<RouteTable, "access">, host: 
     .slice(0, MAX_ROUTES)
     .map(({ network }) => network);
   const rules = [
-    "meta nfproto ipv4 return",
-    `ip6 daddr != { ${INTERNET.map(formatCidr).join(", ")} } return`,
     `iifname != ${linkSet(links)} return`,
     `oifname ${OUR_LINKS} return`,
     "ct direction reply return",
@@ -47,7 +45,7 @@ export function internetIpv6Parts({ access }: Pick<RouteTable, "access">, host: 
     "meta l4proto tcp reject with tcp reset",
     "reject with icmpx type admin-prohibited",
   ];
-  return { sets: [], chains: [step("internet_ipv6", rules)] };
+  return { sets: [], chains: [step("internet_ipv6", rules, `ip6 daddr { ${INTERNET.map(formatCidr).join(", ")} }`)] };
 }
 
 /** Returns the interfaces behind which the clients are. An interface that is down has no routes, but keeps its addresses. */

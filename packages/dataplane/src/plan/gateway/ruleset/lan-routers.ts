@@ -72,19 +72,21 @@ function replyParts(routers: readonly LanRouter[], { routes, routerMacs = [] }: 
         name: "router_later",
         rules: [...fromRouter.map((match) => `${match} return`), `ct label set ${LABEL.pastRouter}`],
       },
-      step("router_request", [
-        "ct direction reply return",
-        `ct label ${LABEL.viaRouter} goto router_later`,
-        ...routers.map(
-          ({ subnet }) => `${IS_FIRST} ${FAMILY[subnet.family].ip} saddr ${formatCidr(subnet)} goto router_first`,
-        ),
-      ]),
+      step(
+        "router_request",
+        [
+          `ct label ${LABEL.viaRouter} goto router_later`,
+          ...routers
+            .flatMap(({ clients }) => clients)
+            .map((subnet) => `${IS_FIRST} ${FAMILY[subnet.family].ip} saddr ${formatCidr(subnet)} goto router_first`),
+        ],
+        "ct direction original",
+      ),
       // ICMP errors take the direct path, because the router may have no route back to their source.
       step("router_return", [
-        `ct label ${LABEL.pastRouter} return`,
         ...[OUR_LINKS, DEVICE_NAME].map(
           (links) =>
-            `ct label ${LABEL.viaRouter} ct direction reply ct state established iifname ${links} ${setMark(HOST_MARK.router)}`,
+            `ct label ${LABEL.viaRouter} ct label ! ${LABEL.pastRouter} ct direction reply ct state established iifname ${links} ${setMark(HOST_MARK.router)}`,
         ),
       ]),
     ],
@@ -110,18 +112,24 @@ function answerWatch(lans: readonly RoutedLan[]): TableParts {
       setOf(answeredSet(family), `${FAMILY[family].type}; ${expiring("1h")}`, []),
     ]),
     chains: [
-      step("lan_asked", [
-        "ct state != new return",
-        between("iifname"),
-        ...ignored,
-        ...machines("daddr", (family, field) => `update @${askedSet(family)} { ${field} counter }`),
-      ]),
-      step("lan_answered", [
-        "ct direction original return",
-        between("oifname"),
-        ...ignored,
-        ...machines("saddr", (family, field) => `ct state established update @${answeredSet(family)} { ${field} }`),
-      ]),
+      step(
+        "lan_asked",
+        [
+          between("iifname"),
+          ...ignored,
+          ...machines("daddr", (family, field) => `update @${askedSet(family)} { ${field} counter }`),
+        ],
+        "ct state new",
+      ),
+      step(
+        "lan_answered",
+        [
+          between("oifname"),
+          ...ignored,
+          ...machines("saddr", (family, field) => `ct state established update @${answeredSet(family)} { ${field} }`),
+        ],
+        "ct direction reply",
+      ),
     ],
   };
 }

@@ -3,7 +3,7 @@ import { HOST_MARK, LABEL } from "../../desired/mark.ts";
 import { type Chain, FAMILIES, FAMILY } from "../../nftables/nft-objects.ts";
 import type { Captures, ExemptEndpoint } from "../routing/captures.ts";
 import { type Lookup, longestFirst, returnBy } from "../routing/route-lookups.ts";
-import { betweenSites, DEVICE_NAME, OUR_LINKS, setMark } from "./expressions.ts";
+import { betweenSites, DEVICE_NAME, LEAVES, OUR_LINKS, setMark } from "./expressions.ts";
 import { step } from "./stages.ts";
 
 /**
@@ -12,19 +12,21 @@ import { step } from "./stages.ts";
  * exception uses connection tracking: replies may pass if their connection arrived through another interface, unless it
  * is between two networks.
  */
-export function leakGuard(lookups: readonly Lookup[], captures: Captures, config: HostConfig): Chain[] {
+export function leakGuard(
+  lookups: readonly Lookup[],
+  captures: Captures,
+  hasDevices: boolean,
+  config: HostConfig,
+): Chain[] {
   const winners = returnBy(
     captures.hostRoutes,
     ({ network, isConnected }) => network.prefix + (isConnected ? 0.5 : -0.5),
   );
-  const captured = (only: readonly Lookup[], verdict: (length: number) => string): string[] => [
-    `oifname ${OUR_LINKS} return`,
-    'oifname "lo" return',
-    ...longestFirst([
-      ...winners,
+  const captured = (only: readonly Lookup[], verdict: (length: number) => string): string[] =>
+    longestFirst([
+      ...(only.length === 0 ? [] : winners),
       ...only.map(({ length, match }) => ({ rank: length, rule: `${match} ${verdict(length)}` })),
-    ]),
-  ];
+    ]);
   const isBroadcast = "fib daddr type { broadcast, multicast } return";
   const unlessOutside = (verdict: string): string[] => [
     ...FAMILIES.map((family) => `${betweenSites(family)} ${verdict}`),
@@ -34,6 +36,21 @@ export function leakGuard(lookups: readonly Lookup[], captures: Captures, config
   const own = (verdict: string): string[] =>
     config.capturesOwnTraffic ? [isBroadcast, ...clusterTraffic(captures, "own"), ...unlessOutside(verdict)] : [];
   const bySource = lookups.filter(({ hasSource, length }) => hasSource && length > 0);
+  const leaving = [
+    ...(hasDevices ? [`ip daddr @devices4 oifname != ${DEVICE_NAME} drop`] : []),
+    ...captured(lookups, (length) => (length > 0 ? "goto leak" : "goto forwarded_leak")),
+  ];
+  // The kernel routes a datagram from an unbound socket before it has a source, so a source-based routing rule misses
+  // it. Mark it for rerouting. The label guards it, because NAT may have changed its source before `own_leaving`.
+  const rerouting = [
+    step(
+      "own_sent",
+      captured(bySource, () => "goto own_rerouted"),
+      LEAVES,
+    ),
+    { name: "own_rerouted", rules: own("goto own_captured") },
+    { name: "own_captured", rules: [`ct direction original ct label set ${LABEL.captured}`, setMark(HOST_MARK.veth)] },
+  ];
   return [
     { name: "own_leak", rules: own("drop") },
     {
@@ -47,21 +64,9 @@ export function leakGuard(lookups: readonly Lookup[], captures: Captures, config
     },
     { name: "leak", rules: ["fib saddr type local goto own_leak", "goto forwarded_leak"] },
     // Check in the `forward` hook, where a flowtable learns a flow's route. The flow's later packets bypass all hooks.
-    step(
-      "passing",
-      captured(lookups, () => "goto forwarded_leak"),
-    ),
-    step(
-      "leaving",
-      captured(lookups, (length) => (length > 0 ? "goto leak" : "goto forwarded_leak")),
-    ),
-    // The kernel routes a datagram from an unbound socket before it has a source, so a source-based routing rule misses
-    // it. Mark it for rerouting.
-    { name: "own_rerouted", rules: own(setMark(HOST_MARK.veth)) },
-    step(
-      "own_sent",
-      captured(bySource, () => "goto own_rerouted"),
-    ),
+    step("leaving", leaving, LEAVES),
+    step("own_leaving", leaving.length === 0 ? [] : [`iif 0 ${LEAVES} jump leaving`]),
+    ...rerouting,
   ];
 }
 
@@ -76,11 +81,9 @@ export const OUTDATED_FLOW_STEPS: readonly Chain[] = [
     `ct label ${LABEL.captured} oifname != ${OUR_LINKS} ct direction original ct state established meta l4proto tcp reject with tcp reset`,
   ]),
   step("outdated_flows", [
-    `oifname ${OUR_LINKS} return`,
-    'oifname "lo" return',
-    `ct label ${LABEL.captured} ct direction original drop`,
+    `ct label ${LABEL.captured} ct direction original ${LEAVES} drop`,
     // Let the host's own ICMP errors about a device's flow reach the other end.
-    `ct label ${LABEL.device} iifname != ${DEVICE_NAME} oifname != ${DEVICE_NAME} ct state new,established drop`,
+    `ct label ${LABEL.device} iifname != ${DEVICE_NAME} oifname != ${DEVICE_NAME} ${LEAVES} ct state new,established drop`,
   ]),
 ];
 

@@ -52,15 +52,23 @@ export function ownNetworkParts(input: OwnNetworksInput): TableParts {
     intervalSet("own", family, own),
     intervalSet("networks", family, captures.foreign),
   ]);
+  const forwardRules = [
+    "ct direction reply return",
+    "ct status dnat return",
+    ...addressIn("daddr", portForwards).map((match) => `${match} goto not_forwarded`),
+  ];
   const chains = [
     { name: "own_source", rules: ownSources },
-    step("network_source", [
-      `oifname != ${VETH_NAME} return`,
-      ...FAMILIES.flatMap((family) => [
-        `${FAMILY[family].ip} daddr @networks${family} fib saddr type local jump own_source`,
-        `${betweenSites(family)} ${keepSource(family)}`,
-      ]),
-    ]),
+    step(
+      "network_source",
+      [
+        ...FAMILIES.flatMap((family) => [
+          `${FAMILY[family].ip} daddr @networks${family} fib saddr type local jump own_source`,
+          `${betweenSites(family)} ${keepSource(family)}`,
+        ]),
+      ],
+      `oifname ${VETH_NAME}`,
+    ),
     // A hub's NAT must not give a service's packet an address that rules allow.
     step("network_transit", [
       ...FAMILIES.map(
@@ -78,12 +86,7 @@ export function ownNetworkParts(input: OwnNetworksInput): TableParts {
     },
     // Clients that use this host for the internet may reach the uplink's port forwards and its port for devices, but
     // not the host's own programs.
-    step("port_forwards", [
-      `iifname != ${VETH_NAME} return`,
-      "ct direction reply return",
-      "ct status dnat return",
-      ...addressIn("daddr", portForwards).map((match) => `${match} goto not_forwarded`),
-    ]),
+    step("port_forwards", portForwards.length === 0 ? [] : forwardRules, `iifname ${VETH_NAME}`),
   ];
   return {
     sets: [...sets, ...addressSets.all],

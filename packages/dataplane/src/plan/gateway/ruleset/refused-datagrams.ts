@@ -30,10 +30,10 @@ export function refusedDatagramParts(table: RouteTable, logGroup: number | undef
     ...denialRules(logGroup),
     "reject with icmpx type admin-prohibited",
   ];
-  const isNew = (family: 4 | 6) => `ct state new oifname ${VETH_NAME} ${betweenSites(family)} goto new_datagram`;
+  const isNew = (family: 4 | 6) => `ct state new oifname ${VETH_NAME} ${betweenSites(family)}`;
   return {
     sets: [...sets.all, DENIAL_SET],
-    chains: [{ name: "new_datagram", rules }, step("datagrams", FAMILIES.map(isNew))],
+    chains: [step("datagrams", rules, ...FAMILIES.map(isNew))],
   };
 }
 

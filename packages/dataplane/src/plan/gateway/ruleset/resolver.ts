@@ -20,13 +20,14 @@ const FROM_RESTRICTED = `iifname ${DEVICE_NAME} ip saddr @dns_restricted4`;
 /** Matches a client's packet that has been redirected to the resolver. */
 export const REDIRECTED_QUERY = `${TO_RESOLVER} ct status dnat`;
 
-const GUARD_RULES = [`${TO_RESOLVER} iifname != "lo" ct status dnat return`, `${TO_RESOLVER} iifname != "lo" drop`];
+const FROM_OUTSIDE = `${TO_RESOLVER} iifname != "lo"`;
+const GUARD_RULES = ["ct status dnat return", "drop"];
 
 /**
  * Closes the resolver's ports, except to the host itself and to redirected queries. The table that survives a flush also
  * has this step, so the resolver is not open while the main table is missing.
  */
-export const RESOLVER_GUARD: TableParts = { sets: [], chains: [step("resolver_guard", GUARD_RULES)] };
+export const RESOLVER_GUARD: TableParts = { sets: [], chains: [step("resolver_guard", GUARD_RULES, FROM_OUTSIDE)] };
 
 /** Builds the steps that redirect port 53. Pure. */
 export function resolverParts(
@@ -66,7 +67,11 @@ export function resolverParts(
       ends.map(({ dialled, address }) => redirection(dialled, address)),
     ),
     // The first rule ends the flows that a device has opened before it was restricted.
-    step("resolver_guard", [`${FROM_RESTRICTED} ${TCP_OR_UDP} th dport ${RESOLVER_PORT} drop`, ...GUARD_RULES]),
+    step(
+      "resolver_guard",
+      [`${FROM_RESTRICTED} ${TCP_OR_UDP} th dport ${RESOLVER_PORT} drop`, ...GUARD_RULES],
+      FROM_OUTSIDE,
+    ),
   ];
   const sets = FAMILIES.flatMap((family) => [
     intervalSet("dns_lans", family, [...lans, ...containers.map(({ subnet }) => subnet)]),

@@ -1,4 +1,4 @@
-import { HOST_MARK, HOST_MARK_MASK, LABEL, markText, VETH_ZONE } from "../../desired/mark.ts";
+import { HOST_MARK, HOST_MARK_BIT, HOST_MARK_MASK, LABEL, markText, VETH_ZONE } from "../../desired/mark.ts";
 import { VETH } from "../../desired/veth.ts";
 import type { TableParts } from "../../nftables/nft.ts";
 import {
@@ -21,7 +21,7 @@ import { step } from "./stages.ts";
  */
 
 const OUR_MARKS = Object.values(HOST_MARK).map(markText);
-const CLEAR_MARK = `meta mark & ${markText(HOST_MARK_MASK)} { ${OUR_MARKS.join(", ")} } meta mark set meta mark & ${FOREIGN_BITS}`;
+const CLEAR_MARK = `meta mark & ${markText(HOST_MARK_BIT)} != 0 meta mark & ${markText(HOST_MARK_MASK)} { ${OUR_MARKS.join(", ")} } meta mark set meta mark & ${FOREIGN_BITS}`;
 
 /** The packets that must go into the veth. */
 const RETURNING = [`ct direction reply ct label ${LABEL.fromVeth}`, `ct direction original ct label ${LABEL.toVeth}`];
@@ -52,47 +52,72 @@ const SETS: readonly NftSet[] = FAMILIES.flatMap((family) => {
   ];
 });
 
-const CHAINS: readonly Chain[] = [
-  step("veth_arrived", [`iifname ${VETH_NAME} ${setMark(HOST_MARK.veth)}`]),
-  step("veth_zoneless", [`iifname != ${VETH_NAME} return`, ...ZONELESS_RULES]),
-  step("veth_zone", [`iifname ${VETH_NAME} ct original zone set ${VETH_ZONE}`]),
+const FROM_VETH = `iifname ${VETH_NAME}`;
+const SET_ZONE = `ct original zone set ${VETH_ZONE}`;
+
+const REQUEST_RULES = [
   // A masqueraded client must not take over a connection that has the same addresses but does not lead to that client.
-  { name: "veth_masqueraded_reply", rules: [`ct label ${LABEL.captured} return`, "drop"] },
-  step("veth_request", [
-    `iifname != ${VETH_NAME} return`,
-    `ct direction original ct label set ${LABEL.fromVeth}`,
-    ...FAMILIES.flatMap((family) => {
-      const { ip, nf } = FAMILY[family];
-      const isZoneless = "ct direction original ct original zone 0";
-      const flow = [`${ip} saddr`, `${ip} daddr`, "proto-src", "proto-dst"].map((field) => `ct original ${field}`);
-      return [
-        `${isZoneless} update @helped${family} { ${ip} saddr . ${ip} daddr }`,
-        `${isZoneless} meta nfproto ${nf} meta l4proto tcp update @zoneless${family} { ${flow.join(" . ")} }`,
-      ];
-    }),
-    `ct direction reply ether saddr ${VETH.masqueraded.mac} jump veth_masqueraded_reply`,
-    `${IS_FIRST} ether saddr ${VETH.masqueraded.mac} ct label set ${LABEL.masqueraded}`,
-  ]),
-  {
-    name: "into_veth",
-    rules: [`iifname != ${VETH_NAME} ${setMark(HOST_MARK.veth)} return`, setMark(HOST_MARK.hairpin)],
-  },
+  `ct direction reply ether saddr ${VETH.masqueraded.mac} ct label ! ${LABEL.captured} drop`,
+  "ct direction reply return",
+  `${IS_FIRST} ether saddr ${VETH.masqueraded.mac} ct label set ${LABEL.masqueraded}`,
+  `ct label ! ${LABEL.fromVeth} ct label set ${LABEL.fromVeth}`,
+  "ct original zone != 0 return",
+  ...FAMILIES.flatMap((family) => {
+    const { ip, nf } = FAMILY[family];
+    const flow = [`${ip} saddr`, `${ip} daddr`, "proto-src", "proto-dst"].map((field) => `ct original ${field}`);
+    return [
+      `ct original zone 0 update @helped${family} { ${ip} saddr . ${ip} daddr }`,
+      `meta nfproto ${nf} meta l4proto tcp update @zoneless${family} { ${flow.join(" . ")} }`,
+    ];
+  }),
+];
+
+const OWN_RETURN = [`${RETURNING[0]} ${setMark(HOST_MARK.veth)}`];
+
+/** The steps that route forwarded replies by their labels. */
+const MARKING_STEPS: readonly Chain[] = [
+  step("veth_arrived", [`${FROM_VETH} ${setMark(HOST_MARK.veth)}`]),
+  step("veth_request", REQUEST_RULES, FROM_VETH),
   step(
     "veth_return",
-    RETURNING.map((packets) => `${packets} goto into_veth`),
+    [`iifname != ${VETH_NAME} ${setMark(HOST_MARK.veth)} return`, setMark(HOST_MARK.hairpin)],
+    ...RETURNING,
   ),
-  step("veth_own_return", [`${RETURNING[0]} ${setMark(HOST_MARK.veth)}`]),
   step("clear_marks", [CLEAR_MARK]),
   step(
     "veth_routed",
     RETURNING.map((packets) => `${packets} oifname != ${VETH_NAME} drop`),
   ),
-  step("veth_masquerade", [
-    // Do not masquerade at a hub, because the next service needs the client's address. Protocols without ports are the
-    // exception: their two legs need different addresses.
-    `oifname ${VETH_NAME} meta l4proto { tcp, udp, icmp, ${ICMPV6} } return`,
-    `ct label ${LABEL.masqueraded} masquerade`,
-  ]),
 ];
 
-export const RETURN_PATH: TableParts = { sets: SETS, chains: CHAINS };
+const COMMON_STEPS: readonly Chain[] = [
+  step("veth_own_return", OWN_RETURN),
+  step(
+    "veth_masquerade",
+    // Do not masquerade at a hub, because the next service needs the client's address. Protocols without ports are the
+    // exception: their two legs need different addresses.
+    [`oifname ${VETH_NAME} meta l4proto { tcp, udp, icmp, ${ICMPV6} } return`, "masquerade"],
+    `ct label ${LABEL.masqueraded}`,
+  ),
+];
+
+export const RETURN_PATH: TableParts = {
+  sets: SETS,
+  chains: [step("veth_zone", [...ZONELESS_RULES, SET_ZONE], FROM_VETH), ...MARKING_STEPS, ...COMMON_STEPS],
+};
+
+export const SERVICE_OWN_RETURN: TableParts = { sets: [], chains: [step("service_own_return", OWN_RETURN)] };
+
+/**
+ * The copy in the table that survives a flush. While the main table exists, its mark leaves the zone to it.
+ * @param marksReplies whether the host's routes alone would not lead all forwarded replies into the veth.
+ */
+export function keptReturnPath(marksReplies: boolean): TableParts {
+  const hasMainTable = `meta mark & ${markText(HOST_MARK_MASK)} == ${markText(HOST_MARK.veth)}`;
+  const chains = [
+    step("veth_zone", [...ZONELESS_RULES, `${hasMainTable} return`, SET_ZONE], FROM_VETH),
+    ...(marksReplies ? MARKING_STEPS : [step("veth_first", REQUEST_RULES, FROM_VETH)]),
+    ...COMMON_STEPS,
+  ];
+  return { sets: SETS, chains };
+}

@@ -25,7 +25,7 @@ interface Ends {
   readonly clients: Cidr | undefined;
 }
 
-const IS_KNOWN = "ct state established,related";
+const IS_UNKNOWN = "ct state new,invalid,untracked";
 
 /** Drops the packets of exits that would leave through an uplink because they have no conntrack entry. */
 export function replyGuard(table: RouteTable, routes: readonly HostRoute[]): Chain[] {
@@ -44,20 +44,22 @@ export function replyGuard(table: RouteTable, routes: readonly HostRoute[]): Cha
   const mayBeReplies = [...(isHub ? [`iifname ${VETH_NAME}`] : []), ...transparent.flatMap(matchOf)];
   return [
     { name: "stray_segment", rules: dropping(mayBeReplies) },
-    step("reply_guard", [
-      `oifname != ${linkSet(uplinks)} return`,
-      `${IS_KNOWN} return`,
-      // NAT skips such a packet, so it would leave with the client's private address.
-      `ct state invalid iifname ${VETH_NAME} ether saddr ${VETH.masqueraded.mac} drop`,
-      // These packets cannot be replies.
-      "tcp flags & (syn | ack) == syn return",
-      "icmp type echo-request return",
-      "icmpv6 type echo-request return",
-      ...dropping(toClients),
-      // If a route does not name its clients, addresses cannot distinguish a reply from the servers' other traffic.
-      "ct state invalid goto stray_segment",
-      "ct state new meta l4proto tcp goto stray_segment",
-    ]),
+    step(
+      "reply_guard",
+      [
+        // NAT skips such a packet, so it would leave with the client's private address.
+        `ct state invalid iifname ${VETH_NAME} ether saddr ${VETH.masqueraded.mac} drop`,
+        // These packets cannot be replies.
+        "tcp flags & (syn | ack) == syn return",
+        "icmp type echo-request return",
+        "icmpv6 type echo-request return",
+        ...dropping(toClients),
+        // If a route does not name its clients, addresses cannot distinguish a reply from the servers' other traffic.
+        "ct state invalid goto stray_segment",
+        "ct state new meta l4proto tcp goto stray_segment",
+      ],
+      `${IS_UNKNOWN} oifname ${linkSet(uplinks)}`,
+    ),
   ];
 }
 
@@ -81,31 +83,32 @@ export function untrackedReturnParts(
     (family) => `update @clients${family} { ${FAMILY[family].ip} saddr . ${FAMILY[family].ip} daddr }`,
   );
   const intoVeth = setMark(HOST_MARK.veth);
-  const isTracked = "ct state new,established,related,invalid return";
   return {
     sets: FAMILIES.map((family) =>
       setOf(`clients${family}`, `${FAMILY[family].type} . ${FAMILY[family].type}; ${expiring("2m")}`, []),
     ),
     chains: [
-      step("untracked_return", [
-        `${IS_KNOWN} return`,
-        ...remember.map((statement) => `iifname ${VETH_NAME} ether saddr != ${VETH.masqueraded.mac} ${statement}`),
-        isTracked,
-        ...clusterTraffic(captures, "forwarded"),
-        ...[...remembered, ...toNamedClients].map((match) => `${match} fib daddr type != local ${intoVeth} return`),
-      ]),
-      step("own_untracked_return", [
-        isTracked,
-        ...clusterTraffic(captures, "own"),
-        ...remembered.map((match) => `${match} ${intoVeth}`),
-      ]),
+      step(
+        "untracked_return",
+        [
+          ...remember.map((statement) => `iifname ${VETH_NAME} ether saddr != ${VETH.masqueraded.mac} ${statement}`),
+          "ct state new,invalid return",
+          ...clusterTraffic(captures, "forwarded"),
+          ...[...remembered, ...toNamedClients].map((match) => `${match} fib daddr type != local ${intoVeth} return`),
+        ],
+        IS_UNKNOWN,
+      ),
+      step(
+        "own_untracked_return",
+        [...clusterTraffic(captures, "own"), ...remembered.map((match) => `${match} ${intoVeth}`)],
+        "ct state untracked",
+      ),
       // A second safeguard, in case another program has removed the routing rules.
-      step("untracked_routed", [
-        isTracked,
-        `oifname ${OUR_LINKS} return`,
-        ...clusterTraffic(captures, "own"),
-        ...dropping(remembered),
-      ]),
+      step(
+        "untracked_routed",
+        [...clusterTraffic(captures, "own"), ...dropping(remembered)],
+        `ct state untracked oifname != ${OUR_LINKS}`,
+      ),
     ],
   };
 }

@@ -1,262 +1,137 @@
-import { type HostLink, isPlainName, vrfsOf } from "../../desired/host-links.ts";
-import { BRIDGE_ZONE, LABEL, VETH_ZONE } from "../../desired/mark.ts";
-import { type Chain, type Hook, PRIORITY } from "../../nftables/nft-objects.ts";
-import { linkSet, OUR_LINKS, VETH_NAME } from "./expressions.ts";
+import { type Chain, type Hook, PRIORITY, targetsOf } from "../../nftables/nft-objects.ts";
+import type { ShortCut, ShortCuts } from "./short-cuts.ts";
 
 /**
- * The base chains of the host's table. Each base chain is a stage, which only jumps to its steps in the order given
- * here. A step is a regular chain that one feature contributes. docs/reference/host-ruleset.md explains each stage and step.
+ * The base chains of the host's tables. Each base chain is a stage, which runs its steps in the order given here. A step
+ * is what one feature contributes. docs/reference/host-ruleset.md explains them.
  *
- * A step drops a packet, translates it, or returns. Only the last step of a stage may `accept`, because accepting skips
- * the later steps.
+ * Every packet of the host pays for each stage of its hooks, and for each rule that it meets there. So stages are few, a step
+ * names the packets that it concerns, and a short cut ends the stage for packets that no later step concerns.
  *
- * A stage may begin with short cuts. A short cut names a kind of known packet, and the only steps of the stage that can
- * affect such a packet. It therefore saves work, and never changes a verdict. A new step must be added to the short
- * cuts of its stage unless it ignores their packets.
+ * Only the last step of a stage may `accept`, because accepting skips the later steps.
  */
-
-/** A marker in a stage's list of steps. Bridged frames and the packets of a VRF skip the steps that follow it. */
-export const BYSTANDERS = "bystanders";
 
 /** Before the chains of all other programs. */
 const FIRST = -450;
 /** After the chains of all other programs. */
 const LAST = 450;
 
-const IS_OPEN = "ct state established";
-
-/** The kinds of packets that have short cuts. Nearly all packets belong to a flow that the host has seen before. */
-const knownPackets = (tunnelPort: number) => ({
-  /** Any packet of a flow that has had an answer. */
-  answered: IS_OPEN,
-  /** A TCP segment that neither opens nor resets its connection, and does not close its window. */
-  segment: `${IS_OPEN} tcp flags & (syn | rst) == 0 tcp window != 0`,
-  /** A datagram after the first. It need not have had an answer, because some UDP flows never get one. */
-  datagram: "meta l4proto udp ct status confirmed",
-  /** A tracked packet that has arrived at a LAN's interface, an uplink or the devices' interface. */
-  trackedOutside: `iifname != ${VETH_NAME} ct state != untracked`,
-  /** At the client's gateway: a request, and its reply. */
-  request: `iifname != ${VETH_NAME} ct direction original ${IS_OPEN}`,
-  replyFromVeth: `iifname ${VETH_NAME} ct direction reply ct label ${LABEL.captured}`,
-  /** At the server's gateway: a request, and its reply. */
-  requestFromVeth: `iifname ${VETH_NAME} ct direction original ${IS_OPEN} ct original zone ${VETH_ZONE} ct label ${LABEL.fromVeth}`,
-  reply: `iifname != ${VETH_NAME} ct direction reply ct label ${LABEL.fromVeth}`,
-  /** Any packet that is routed into the veth. It cannot leak, so the leak guard has nothing to check. */
-  intoVeth: `oifname ${VETH_NAME} iifname != ${VETH_NAME}`,
-  /** An encrypted packet that this host's WireGuard sends. It is exempt from capture, and so from the leak guard. */
-  tunnelSent: `udp sport ${tunnelPort} iif 0`,
-});
-
-type Kind = keyof ReturnType<typeof knownPackets>;
-
-interface Stage extends Hook {
+export interface Stage extends Hook {
   readonly name: string;
+  /** Steps and short cuts. */
   readonly steps: readonly string[];
-  /** For each kind of known packet, the steps that it still passes. The first kind that matches applies. */
-  readonly shortCuts?: { readonly [One in Kind]?: readonly string[] };
 }
 
-/** The stages, in the order in which packets pass them. No two stages of a hook have the same priority. */
+const stage = <const Step extends string>(
+  name: `${Hook["hook"]}_${string}`,
+  type: Hook["type"],
+  priority: number,
+  steps: readonly Step[],
+) => ({ name, hook: name.slice(0, name.indexOf("_")) as Hook["hook"], type, priority, steps });
+
+/** The stages of the table `arctic`, in the order in which packets pass them. */
 export const STAGES = [
-  {
-    name: "prerouting_first",
-    hook: "prerouting",
-    type: "filter",
-    priority: FIRST,
-    steps: ["veth_arrived", "tunnel_fragments"],
-  },
-  // Two tables have a return path. Separate stages make both tables' zone exceptions run before either table sets the
-  // zone.
-  {
-    name: "prerouting_no_zone",
-    hook: "prerouting",
-    type: "filter",
-    priority: PRIORITY.conntrack - 2,
-    steps: ["veth_zoneless", "udp_tracked"],
-    shortCuts: { trackedOutside: [] },
-  },
-  {
-    name: "prerouting_zone",
-    hook: "prerouting",
-    type: "filter",
-    priority: PRIORITY.conntrack - 1,
-    steps: ["veth_zone", "bridge_zone"],
-  },
-  {
-    name: "prerouting_tracked",
-    hook: "prerouting",
-    type: "filter",
-    priority: PRIORITY.conntrack + 10,
-    steps: ["device_ipv6", "own_source_forged", "tcp_answers", "masqueraded_too_big"],
-    shortCuts: { segment: ["device_ipv6"], datagram: ["device_ipv6"] },
-  },
-  {
-    name: "prerouting_draining",
-    hook: "prerouting",
-    type: "filter",
-    priority: PRIORITY.mangle,
-    steps: ["former_workers"],
-  },
-  {
-    name: "prerouting_nat",
-    hook: "prerouting",
-    type: "nat",
-    priority: PRIORITY.dstnat + 10,
-    steps: [BYSTANDERS, "udp_answered", "resolver_queries"],
-  },
-  {
-    name: "prerouting_last",
-    hook: "prerouting",
-    type: "filter",
-    priority: LAST,
-    steps: [
-      BYSTANDERS,
-      "outside",
-      "veth_request",
-      "veth_return",
-      "untracked_return",
-      "device_marks",
-      "router_request",
-      "router_return",
-    ],
-    shortCuts: {
-      request: ["veth_return", "device_marks", "router_request"],
-      reply: ["veth_return"],
-      requestFromVeth: [],
-      replyFromVeth: ["veth_return", "router_return"],
-    },
-  },
-  // This stage reads the mark that the next stage clears.
-  { name: "input_marked", hook: "input", type: "filter", priority: FIRST - 1, steps: ["device_unmarked"] },
-  {
-    name: "input_first",
-    hook: "input",
-    type: "filter",
-    priority: FIRST,
-    steps: ["clear_marks", "router_seen", "resolver_guard", "port_forwards", "device_input"],
-  },
-  { name: "input_filtered", hook: "input", type: "filter", priority: PRIORITY.filter + 50, steps: ["stun_in"] },
-  { name: "input_nat", hook: "input", type: "nat", priority: PRIORITY.srcnat + 10, steps: ["veth_to_host"] },
-  {
-    name: "forward_first",
-    hook: "forward",
-    type: "filter",
-    priority: FIRST,
-    steps: [
-      "clear_marks",
-      BYSTANDERS,
-      "lan_answered",
-      "forwarded",
-      "reply_guard",
-      "passing",
-      "outdated_connections",
-      "device_forward",
-    ],
-    shortCuts: { intoVeth: ["clear_marks", "lan_answered", "device_forward"] },
-  },
-  {
-    name: "forward_internet",
-    hook: "forward",
-    type: "filter",
-    priority: FIRST + 1,
-    steps: [BYSTANDERS, "internet_ipv6"],
-  },
-  {
-    name: "forward_last",
-    hook: "forward",
-    type: "filter",
-    priority: LAST,
-    steps: [BYSTANDERS, "udp_timeout", "datagrams"],
-    shortCuts: { answered: [] },
-  },
-  { name: "output_raw", hook: "output", type: "filter", priority: PRIORITY.raw, steps: ["stun_out"] },
-  // NAT reroutes the packet, and drops it if the host has no route to the client. The return path therefore also runs
-  // before NAT.
-  {
-    name: "output_tracked",
-    hook: "output",
-    type: "route",
-    priority: PRIORITY.dstnat - 10,
-    steps: ["trace_sent", BYSTANDERS, "veth_own_return"],
-  },
-  { name: "output_nat", hook: "output", type: "nat", priority: PRIORITY.dstnat + 10, steps: ["resolver_own_queries"] },
-  {
-    name: "output_last",
-    hook: "output",
-    type: "route",
-    priority: LAST,
-    steps: [
-      BYSTANDERS,
-      "device_shared_address",
-      "own_outside",
-      "own_sent",
-      "veth_own_return",
-      "own_untracked_return",
-      "own_errors",
-    ],
-    shortCuts: { tunnelSent: ["veth_own_return"] },
-  },
-  {
-    name: "postrouting_first",
-    hook: "postrouting",
-    type: "filter",
-    priority: FIRST,
-    steps: [
-      "clear_marks",
-      "veth_routed",
-      BYSTANDERS,
-      "trace_answered",
-      "leaving",
-      "untracked_routed",
-      "device_routed",
-      "outdated_flows",
-    ],
-    shortCuts: {
-      tunnelSent: ["clear_marks", "veth_routed", "device_routed"],
-      intoVeth: ["clear_marks", "trace_answered", "device_routed"],
-    },
-  },
-  // The first matching NAT rule wins. This stage therefore overrides the host's own source NAT, and the next stages
-  // yield to it.
-  {
-    name: "postrouting_nat_before",
-    hook: "postrouting",
-    type: "nat",
-    priority: PRIORITY.srcnat - 11,
-    steps: ["network_source", "device_own_source", "keep_source", "container_source"],
-  },
-  // Two tables have the next stage, and only one of them knows the host's addresses.
-  {
-    name: "postrouting_nat_lan",
-    hook: "postrouting",
-    type: "nat",
-    priority: PRIORITY.srcnat + 9,
-    steps: ["lan_masquerade"],
-  },
-  {
-    name: "postrouting_nat_after",
-    hook: "postrouting",
-    type: "nat",
-    priority: PRIORITY.srcnat + 10,
-    steps: ["veth_masquerade", "device_tunnels"],
-  },
-  {
-    name: "postrouting_last",
-    hook: "postrouting",
-    type: "filter",
-    priority: LAST,
-    steps: [
-      BYSTANDERS,
-      "network_transit",
-      "entering_veth",
-      "udp_asked",
-      "lan_asked",
-      "answer_guard",
-      "error_sources",
-      "device_own",
-    ],
-    shortCuts: { answered: ["network_transit", "device_own"] },
-  },
+  stage("prerouting_first", "filter", FIRST, ["veth_arrived", "tunnel_fragments"]),
+  stage("prerouting_zone", "filter", PRIORITY.conntrack - 1, ["udp_tracked", "veth_zone", "bridge_zone"]),
+  stage("prerouting_tracked", "filter", PRIORITY.mangle, ["masqueraded_too_big", "former_workers"]),
+  stage("prerouting_nat", "nat", PRIORITY.dstnat + 10, ["not_routed", "udp_answered", "resolver_queries"]),
+  stage("prerouting_last", "filter", LAST, [
+    "not_routed",
+    "device_marks",
+    "not_ours",
+    "device_ipv6",
+    "tcp_answers",
+    "veth_return",
+    "router_return",
+    "own_source_forged",
+    "outside",
+    "veth_request",
+    "untracked_return",
+    "router_request",
+  ]),
+  stage("input_first", "filter", FIRST, [
+    "clear_marks",
+    "router_seen",
+    "resolver_guard",
+    "port_forwards",
+    "device_input",
+  ]),
+  stage("input_filtered", "filter", PRIORITY.filter + 50, ["stun_in"]),
+  stage("input_nat", "nat", PRIORITY.srcnat + 10, ["veth_to_host"]),
+  stage("forward_first", "filter", FIRST, [
+    "clear_marks",
+    "not_routed",
+    "forwarded",
+    "leaving",
+    "internet_ipv6",
+    "not_ours",
+    "routing_loops",
+    "lan_answered",
+    "reply_guard",
+    "outdated_connections",
+    "datagrams",
+    "device_forward",
+  ]),
+  stage("output_raw", "filter", PRIORITY.raw, ["stun_out"]),
+  // NAT reroutes a reply, and drops it if the host has no route to the client.
+  stage("output_tracked", "route", PRIORITY.dstnat - 10, ["not_routed", "service_own_return"]),
+  stage("output_nat", "nat", PRIORITY.dstnat + 10, ["resolver_own_queries"]),
+  stage("output_last", "route", LAST, [
+    "not_routed",
+    "veth_own_return",
+    "tunnel_sent",
+    "trace_sent",
+    "device_shared_address",
+    "own_outside",
+    "own_sent",
+    "own_untracked_return",
+    "own_errors",
+  ]),
+  // The kernel reroutes a packet at the end of the previous stage.
+  stage("output_routed", "filter", LAST + 1, ["clear_marks"]),
+  // The first matching NAT rule wins. This stage therefore overrides the host's own source NAT, and the next yields to it.
+  stage("postrouting_nat_before", "nat", PRIORITY.srcnat - 11, [
+    "network_source",
+    "device_own_source",
+    "keep_source",
+    "container_source",
+  ]),
+  stage("postrouting_nat_after", "nat", PRIORITY.srcnat + 9, ["lan_masquerade", "veth_masquerade", "device_tunnels"]),
+  stage("postrouting_last", "filter", LAST, [
+    "not_ours",
+    "veth_routed",
+    "tunnel_sent",
+    "not_routed",
+    "trace_answered",
+    "own_leaving",
+    "outdated_flows",
+    "network_transit",
+    "answered",
+    "untracked_routed",
+    "device_routed",
+    "entering_veth",
+    "udp_asked",
+    "lan_asked",
+    "udp_timeout",
+    "error_sources",
+    "device_own",
+  ]),
+] as const satisfies readonly Stage[];
+
+/** The stages of the table that survives a flush. */
+export const KEPT_STAGES = [
+  // Both tables remember exceptions to the zone, and both apply theirs before either sets the zone.
+  stage("prerouting_zone", "filter", PRIORITY.conntrack - 2, ["veth_zone", "veth_arrived"]),
+  // Only a flow's first packet passes a stage for NAT. This one precedes the host's own NAT, which would skip it.
+  stage("prerouting_nat", "nat", PRIORITY.conntrack + 1, ["veth_first"]),
+  stage("prerouting_last", "filter", LAST, ["not_ours", "veth_return", "veth_request"]),
+  // This stage reads the mark that the other table clears.
+  stage("input_first", "filter", FIRST - 1, ["device_unmarked", "clear_marks", "resolver_guard"]),
+  stage("forward_first", "filter", FIRST, ["clear_marks", "not_routed", "internet_ipv6"]),
+  stage("output_tracked", "route", PRIORITY.dstnat - 10, ["veth_own_return"]),
+  // Only the other table knows the host's addresses, so it masquerades first.
+  stage("postrouting_nat_after", "nat", PRIORITY.srcnat + 10, ["veth_masquerade"]),
+  stage("postrouting_last", "filter", LAST, ["veth_routed", "answer_guard"]),
 ] as const satisfies readonly Stage[];
 
 /**
@@ -271,58 +146,45 @@ export const STEERING_HOOK: Hook = { hook: "output", type: "route", priority: PR
  */
 export const REPAIR_HOOK: Hook = { hook: "output", type: "route", priority: PRIORITY.raw - 5 };
 
-export type StepName = Exclude<(typeof STAGES)[number]["steps"][number], typeof BYSTANDERS>;
+export type StepName = Exclude<(typeof STAGES | typeof KEPT_STAGES)[number]["steps"][number], ShortCut>;
 
-/** The chain of a step. The stages that list its name jump to it. */
-export const step = (name: StepName, rules: readonly string[]): Chain => ({ name, rules });
-
-/** For each hook, the rules that let bridged frames and VRF packets leave a stage. */
-export type Exemptions = Readonly<Partial<Record<Hook["hook"], readonly string[]>>>;
-
-/**
- * Exempts packets that pass the host's IP hooks but not its routing: frames between two ports of a bridge (if
- * br_netfilter is loaded), and the packets of a VRF. They may have any address, including another site's, and the
- * safeguards must not drop them.
- */
-export function bystanderExemptions(links: readonly HostLink[]): Exemptions {
-  const bridges = links.filter(({ kind, name }) => kind === "bridge" && isPlainName(name));
-  const vrfs = vrfsOf(links).map(({ name }) => name);
-  const inVrfs = links.filter(({ name, master = name }) => isPlainName(name) && vrfs.includes(master));
-  const toVrf = inVrfs.length === 0 ? [] : [`oifname ${names(inVrfs)} iifname != ${OUR_LINKS} return`];
-  const crossing = bridges.map(({ name, mac }) => `iifname "${name}" oifname "${name}" ether daddr != ${mac} return`);
-  // In postrouting, only a bridged frame has a link-layer header but no incoming interface.
-  const leaving =
-    bridges.length === 0 ? [] : [`oifname ${names(bridges)} iif 0 @ll,96,16 != 0 fib saddr type != local return`];
-  const prerouting = bridges.length === 0 ? [] : [`ct zone ${BRIDGE_ZONE} return`];
-  return { prerouting, forward: [...crossing, ...toVrf], output: toVrf, postrouting: [...leaving, ...toVrf] };
+interface Step extends Chain {
+  readonly when?: readonly string[];
 }
 
-const names = (links: readonly HostLink[]): string => linkSet(links.map(({ name }) => name));
-
 /**
- * Returns the base chains for the steps among the given chains, followed by the given chains. Stages without a step are
- * left out.
+ * A step. Without rules it is left out.
+ * @param when matches for the packets that the step concerns, which exclude each other. Default: all packets.
  */
-export function withStages(chains: readonly Chain[], tunnelPort: number, exemptions: Exemptions = {}): Chain[] {
-  const known = knownPackets(tunnelPort);
-  const present = new Set(chains.map(({ name }) => name));
-  const stages = STAGES.flatMap(({ name, steps, shortCuts = {}, ...hook }: Stage): Chain[] => {
-    const used = steps.slice(0, steps.findLastIndex((one) => present.has(one)) + 1);
-    const rules = used.flatMap((one) => {
-      if (one === BYSTANDERS) return exemptions[hook.hook] ?? [];
-      return present.has(one) ? [`jump ${one}`] : [];
+export const step = (name: StepName, rules: readonly string[], ...when: string[]): Step => ({ name, rules, when });
+
+/** A step needs a chain of its own if it has conditions, or ends early. */
+const isInline = ({ when, rules }: Step): boolean =>
+  when?.length === 0 && !rules.some((rule) => /\b(return|goto)\b/.test(rule));
+
+function rulesInStage(one: Step): string[] {
+  const { name, rules, when = [] } = one;
+  if (rules.length === 0 || isInline(one)) return rules.map((rule) => `${rule} comment "${name}"`);
+  return when.length === 0 ? [`jump ${name}`] : when.map((match) => `${match} jump ${name}`);
+}
+
+/** Returns the base chains for the steps among the given chains, and the chains that they use. Stages without a step are left out. */
+export function withStages(stages: readonly Stage[], chains: readonly Step[], shortCuts: ShortCuts): Chain[] {
+  const byName = new Map(chains.map((one) => [one.name, one]));
+  const isUsed = (name: string): boolean => Boolean(byName.get(name)?.rules.length);
+  const bases = stages.flatMap(({ name, steps, ...hook }): Chain[] => {
+    const rules = steps.slice(0, steps.findLastIndex(isUsed) + 1).flatMap((one) => {
+      const found = byName.get(one);
+      return found === undefined ? (shortCuts[one as ShortCut]?.[hook.hook] ?? []) : rulesInStage(found);
     });
-    const first = Object.entries(shortCuts).flatMap(([kind, only]) => {
-      const kept = only.filter((one) => present.has(one));
-      return rules.length > kept.length ? shortCutRules(known[kind as Kind], kept) : [];
-    });
-    return rules.length === 0 ? [] : [{ name, hook, rules: [...first, ...rules] }];
+    return rules.length === 0 ? [] : [{ name, hook, rules }];
   });
-  return [...stages, ...chains];
+  return reachedFrom(bases, byName);
 }
 
-/** A `goto` from a base chain does not return, so the last step also ends the stage. */
-function shortCutRules(match: string, steps: readonly string[]): string[] {
-  if (steps.length === 0) return [`${match} accept`];
-  return steps.map((name, at) => `${match} ${at === steps.length - 1 ? "goto" : "jump"} ${name}`);
+/** The base chains, and every chain that their rules lead to. */
+function reachedFrom(bases: readonly Chain[], byName: ReadonlyMap<string, Chain>): Chain[] {
+  const reached = new Set(bases);
+  for (const { rules } of reached) for (const name of rules.flatMap(targetsOf)) reached.add(byName.get(name) as Chain);
+  return [...reached].map(({ name, hook, rules }) => ({ name, ...(hook && { hook }), rules }));
 }

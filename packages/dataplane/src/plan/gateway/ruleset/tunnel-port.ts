@@ -20,10 +20,14 @@ const IS_BINDING = "@th,64,16 { 1, 257 }";
 export function stunSteps({ tunnelPort }: HostConfig): Chain[] {
   return [
     step("stun_out", [`udp sport { ${STUN_PORT}, ${UPLINK_PROBE_PORT} } udp sport set ${tunnelPort}`]),
-    step("stun_in", [
-      `udp dport ${tunnelPort} ${IS_BINDING} @th,96,64 0x${COOKIE}${UPLINK_PROBE_PREFIX} udp dport set ${UPLINK_PROBE_PORT}`,
-      `udp dport ${tunnelPort} ${IS_BINDING} @th,96,32 0x${COOKIE} udp dport set ${STUN_PORT}`,
-    ]),
+    step(
+      "stun_in",
+      [
+        `@th,96,64 0x${COOKIE}${UPLINK_PROBE_PREFIX} udp dport set ${UPLINK_PROBE_PORT}`,
+        `udp dport ${tunnelPort} udp dport set ${STUN_PORT}`,
+      ],
+      `udp dport ${tunnelPort} @th,96,32 0x${COOKIE} ${IS_BINDING}`,
+    ),
   ];
 }
 
@@ -50,12 +54,15 @@ export function tunnelFragmentParts({ tunnelPort }: HostConfig): TableParts {
       };
     }),
   );
-  const skipWholePackets = [
-    `ip frag-off & ${IPV4_MORE_FRAGMENTS} == 0 return`,
-    "meta nfproto ipv6 exthdr frag missing return",
-  ];
+  const isFragment = [`ip frag-off & ${IPV4_MORE_FRAGMENTS} != 0`, "meta nfproto ipv6 exthdr frag exists"];
   return {
     sets: records.map(({ set }) => set),
-    chains: [step("tunnel_fragments", [...skipWholePackets, ...records.map(({ rule }) => rule)])],
+    chains: [
+      step(
+        "tunnel_fragments",
+        records.map(({ rule }) => rule),
+        ...isFragment,
+      ),
+    ],
   };
 }

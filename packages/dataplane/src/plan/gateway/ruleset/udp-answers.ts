@@ -27,12 +27,15 @@ export const UDP_ANSWERS: TableParts = {
     step("udp_tracked", [
       `ct state untracked meta l4proto udp ${ANSWER_KEY} @${HOST_REQUESTS} fib daddr type local ct zone set 0`,
     ]),
-    step("udp_answered", [
-      `iifname ${VETH_NAME} return`,
-      // A masqueraded request may have the port of a program on this host. That program keeps its datagrams.
-      "meta l4proto udp fib daddr type local socket transparent 0 return",
-      `meta l4proto udp ${ANSWER_KEY} @${HOST_REQUESTS} ct label set ${LABEL.toVeth} dnat ip to ${ANSWER_KEY} map @${HOST_CLIENTS}`,
-    ]),
+    step(
+      "udp_answered",
+      [
+        // A masqueraded request may have the port of a program on this host. That program keeps its datagrams.
+        "fib daddr type local socket transparent 0 return",
+        `${ANSWER_KEY} @${HOST_REQUESTS} ct label set ${LABEL.toVeth} dnat ip to ${ANSWER_KEY} map @${HOST_CLIENTS}`,
+      ],
+      `meta l4proto udp iifname != ${VETH_NAME}`,
+    ),
   ],
 };
 
@@ -43,12 +46,15 @@ export const UDP_ANSWERS: TableParts = {
 export const ANSWER_GUARD: TableParts = {
   sets: [setOf("requests", `${REQUEST_TYPE}; ${REQUEST_EXPIRY}`, [])],
   chains: [
-    step("answer_guard", [
-      `oifname { ${VETH_NAME}, "lo" } return`,
-      `iifname ${DEVICE_NAME} return`,
-      "ct state != new return",
-      `meta l4proto udp ct label ${LABEL.fromVeth} update @requests { ${REQUEST_KEY} } return`,
-      `meta l4proto udp ${ANSWER_KEY} @requests drop`,
-    ]),
+    step(
+      "answer_guard",
+      [
+        `oifname { ${VETH_NAME}, "lo" } return`,
+        `iifname ${DEVICE_NAME} return`,
+        `meta l4proto udp ct label ${LABEL.fromVeth} update @requests { ${REQUEST_KEY} } return`,
+        `meta l4proto udp ${ANSWER_KEY} @requests drop`,
+      ],
+      "ct state new",
+    ),
   ],
 };

@@ -41,17 +41,22 @@ function outsideSteps({ routes }: Captures): Chain[] {
   const notBetweenSites = FAMILIES.map((family) => `${betweenSites(family)} return`);
   return [
     { name: "outside_answer", rules: [...notBetweenSites, setMark(HOST_MARK.ordinary)] },
-    step("outside", [
-      `${isAnswer} iifname != ${OUR_LINKS} goto outside_answer`,
-      "ct state != new return",
-      ...notBetweenSites,
-      // Such a packet comes from the network's other gateway. The host's ICMP error about it has the uplink's address.
-      ...FAMILIES.map((family) => `${betweenSites(family, "daddr")} return`),
-      ...fromDestinations.map(
-        (match) => `iifname != ${OUR_LINKS} iifname != "lo" ${match} ct label set ${LABEL.outside}`,
-      ),
-    ]),
-    step("own_outside", [`${isAnswer} goto outside_answer`]),
+    step(
+      "outside",
+      [
+        `${isAnswer} iifname != ${OUR_LINKS} goto outside_answer`,
+        "ct state != new return",
+        ...notBetweenSites,
+        // Such a packet comes from the network's other gateway. The host's ICMP error about it has the uplink's address.
+        ...FAMILIES.map((family) => `${betweenSites(family, "daddr")} return`),
+        ...fromDestinations.map(
+          (match) => `iifname != ${OUR_LINKS} iifname != "lo" ${match} ct label set ${LABEL.outside}`,
+        ),
+      ],
+      `ct direction reply ct label ${LABEL.outside}`,
+      IS_FIRST,
+    ),
+    step("own_outside", [`${isAnswer} jump outside_answer`]),
   ];
 }
 
@@ -60,13 +65,16 @@ function outsideSteps({ routes }: Captures): Chain[] {
  * on every interface.
  */
 function keepSourceStep(lookups: readonly Lookup[], serviceLinks: readonly string[]): Chain {
-  return step("keep_source", [
-    `oifname != ${VETH_NAME} return`,
-    ...lookups.filter(({ hasSource }) => hasSource).map(({ family, match }) => `${match} ${keepSource(family)}`),
-    ...(serviceLinks.length === 0
-      ? []
-      : FAMILIES.map((family) => `iifname ${linkSet(serviceLinks)} ${keepSource(family)}`)),
-  ]);
+  return step(
+    "keep_source",
+    [
+      ...lookups.filter(({ hasSource }) => hasSource).map(({ family, match }) => `${match} ${keepSource(family)}`),
+      ...(serviceLinks.length === 0
+        ? []
+        : FAMILIES.map((family) => `iifname ${linkSet(serviceLinks)} ${keepSource(family)}`)),
+    ],
+    `oifname ${VETH_NAME}`,
+  );
 }
 
 const VETH_CHAINS: readonly Chain[] = [
@@ -75,9 +83,8 @@ const VETH_CHAINS: readonly Chain[] = [
   ]),
   // These labels later identify the flows that are older than their route.
   step("entering_veth", [
-    `oifname != ${OUR_LINKS} return`,
-    `${IS_FIRST} iifname "${SERVICE_LINK_PREFIX}*" ct label set ${LABEL.ofInterface}`,
-    `${IS_FIRST} ct label set ${LABEL.captured}`,
+    `${IS_FIRST} oifname ${OUR_LINKS} iifname "${SERVICE_LINK_PREFIX}*" ct label set ${LABEL.ofInterface}`,
+    `${IS_FIRST} oifname ${OUR_LINKS} ct label set ${LABEL.captured}`,
   ]),
   {
     name: "unknown_server",
@@ -85,18 +92,23 @@ const VETH_CHAINS: readonly Chain[] = [
   },
   // Drop resets from unknown servers. Pegasus resets any segment that belongs to no connection, and a scanner would
   // take that reset for a machine that may not exist.
-  step("tcp_answers", [
-    `iifname != ${VETH_NAME} return`,
-    ...FAMILIES.map(
-      (family) => `tcp flags & (syn | ack) == syn | ack update @servers${family} { ${FAMILY[family].ip} saddr }`,
+  step(
+    "tcp_answers",
+    [
+      ...FAMILIES.map(
+        (family) => `tcp flags & (syn | ack) == syn | ack update @servers${family} { ${FAMILY[family].ip} saddr }`,
+      ),
+      // After a reboot, Pegasus sends such an ACK to each end of a lost connection. The reset that follows must pass.
+      ...FAMILIES.map(
+        (family) => `tcp flags == ack tcp window 0 update @servers${family} { ${FAMILY[family].ip} saddr }`,
+      ),
+      "tcp flags & rst == rst ct state invalid goto unknown_server",
+      "tcp flags & (rst | ack) == rst ct direction reply ct status & assured == 0 goto unknown_server",
+    ],
+    ...["tcp flags & (syn | rst) != 0", "tcp window 0 tcp flags == ack"].map(
+      (match) => `iifname ${VETH_NAME} ${match}`,
     ),
-    // After a reboot, Pegasus sends such an ACK to each end of a lost connection. The reset that follows must pass.
-    ...FAMILIES.map(
-      (family) => `tcp flags == ack tcp window 0 update @servers${family} { ${FAMILY[family].ip} saddr }`,
-    ),
-    "tcp flags & rst == rst ct state invalid goto unknown_server",
-    "tcp flags & (rst | ack) == rst ct direction reply ct status & assured == 0 goto unknown_server",
-  ]),
+  ),
 ];
 
 export const IS_TRACE = `meta l4proto { icmp, ${ICMPV6} } @th,64,64 0x${TRACE_PAYLOAD}`;
