@@ -8,7 +8,7 @@ import { yieldForMs } from "../../src/pegasus/flows/timers.ts";
 import { PathRate } from "../../src/pegasus/link/congestion/path-rate.ts";
 import { LinkControl } from "../../src/pegasus/link/link-control.ts";
 import { fdOf } from "../../src/pegasus/link/node-internals.ts";
-import { slowStart, tuneLinkSocket, withoutPacing } from "../../src/pegasus/link/socket.ts";
+import { restartBbr, slowStart, tuneLinkSocket } from "../../src/pegasus/link/socket.ts";
 import { measurePath, modelOf } from "../../src/pegasus/link/tcp-info.ts";
 
 const IPPROTO_TCP = 6;
@@ -41,11 +41,9 @@ test("without BBR, a link keeps the host's congestion control after a write with
     .spyOn(libc(), "setsockopt")
     .mockImplementation((...args) => (String(args[3]) === "bbr" ? -1 : setsockopt(...args)));
   onTestFinished(() => refusingBbr.mockRestore());
-  const write = vi.fn();
   tuneLinkSocket(socket);
-  withoutPacing(socket, write);
+  restartBbr(socket);
   slowStart(socket);
-  expect(write).toHaveBeenCalledOnce();
   expect(congestionControlOf(socket)).toBe(before);
 });
 
@@ -76,12 +74,11 @@ test.each(["the call has ended", "the connection has ended"])(
 );
 
 describeUnlessMissing(hasBbr() ? undefined : "this user cannot select BBR", "with BBR", () => {
-  test("a link uses Reno only during a write without pacing", async () => {
+  test("a restart discards BBR's model, and keeps BBR", async () => {
     const socket = await openSocket();
-    const seen: string[] = [];
     tuneLinkSocket(socket);
-    withoutPacing(socket, () => seen.push(congestionControlOf(socket)));
-    expect([...seen, congestionControlOf(socket)]).toEqual(["reno", "bbr"]);
+    restartBbr(socket);
+    expect([congestionControlOf(socket), modelOf(socket)?.bytesPerMs]).toEqual(["bbr", 0]);
   });
 
   test("a takeover selects Reno without a slow-start threshold, and ends BBR's model", async () => {

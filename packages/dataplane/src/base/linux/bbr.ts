@@ -22,7 +22,7 @@ export function useBbr(fd: number): boolean {
   return libc().setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, NAME, NAME.length) === 0;
 }
 
-/** Selects Reno, which does not pace. Every kernel has Reno and lets every process use it. */
+/** Selects Reno, which every kernel has and lets every process use. A socket that BBR has paced remains paced. */
 export function useReno(fd: number): boolean {
   return libc().setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, RENO, RENO.length) === 0;
 }

@@ -162,19 +162,12 @@ export function setPriority(socket: net.Socket, priority: number): void {
 }
 
 /**
- * Lets the kernel send a write at once, as far as the window allows. BBR then restarts with that window. A socket without
- * BBR keeps its congestion control.
+ * BBR begins its startup phase again, with the present congestion window, and paces at almost three such windows in a round
+ * trip. A socket without BBR does not change.
  */
-export function withoutPacing(socket: net.Socket, write: () => void): void {
-  const fd = fdOf(socket);
-  const isSwitched = fd !== undefined && socketsWithBbr.has(socket) && useReno(fd);
-  write();
-  if (isSwitched && fdOf(socket) === fd) useBbr(fd);
-}
-
-/** BBR begins its startup phase again, with the present congestion window. A socket without BBR does not change. */
 export function restartBbr(socket: net.Socket): void {
-  withoutPacing(socket, () => {});
+  const fd = fdOf(socket);
+  if (fd !== undefined && socketsWithBbr.has(socket) && useReno(fd)) useBbr(fd);
 }
 
 /**

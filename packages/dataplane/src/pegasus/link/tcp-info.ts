@@ -28,8 +28,6 @@ export interface PathMeasure extends TcpSample {
   readonly bytesPerMs: number;
   /** Whether TCP is repairing a loss. */
   readonly isRecovering: boolean;
-  /** The retransmission timeout. */
-  readonly timeoutMs: number;
   /** The packets that have arrived out of order. */
   readonly receivedOutOfOrder: number;
   /** The segments that the other side has reported as received twice (D-SACK). */
@@ -62,7 +60,6 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
     deliveredSegments: info.readUInt32LE(DELIVERED_AT),
     duplicatedSegments: info.readUInt32LE(DUPLICATED_AT),
     silentMs: info.readUInt32LE(LAST_SENT_AT),
-    timeoutMs: info.readUInt32LE(RTO_AT) / 1000,
     receivedOutOfOrder: info.readUInt32LE(OUT_OF_ORDER_AT),
     segments: { sent: info.readUInt32LE(SEGMENTS_AT), resent: info.readUInt32LE(RESENT_AT) },
   };
@@ -72,7 +69,6 @@ export function measurePath(socket: net.Socket): PathMeasure | undefined {
 const info = Buffer.alloc(228);
 const infoLength = Buffer.alloc(4);
 const CA_STATE_AT = 1;
-const RTO_AT = 8;
 const MSS_AT = 16;
 const UNACKED_AT = 24;
 const SACKED_AT = 28;

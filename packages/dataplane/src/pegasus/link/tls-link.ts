@@ -11,7 +11,7 @@ import { LinkControl } from "./link-control.ts";
 import { TrafficCounter } from "./link-traffic.ts";
 import { fdOf, readInto } from "./node-internals.ts";
 import { pathRateOf } from "./path-rates.ts";
-import { limitUnsent, tuneLinkSocket, withoutPacing } from "./socket.ts";
+import { limitUnsent, restartBbr, tuneLinkSocket } from "./socket.ts";
 import type { SocketKeepalive } from "./socket-keepalive.ts";
 import { measurePath, type PathMeasure } from "./tcp-info.ts";
 
@@ -124,15 +124,13 @@ export class TlsLink implements PeerLink {
     this.#sampled.bytes += bytes.length;
     busyLinks.add(this);
     this.#options.keepalive?.beforeWrite();
-    const write = (): boolean =>
-      this.#socket.write(bytes, (error) => {
-        if (error) return;
-        if (this.#control === undefined) written();
-        else this.#control.pass(written);
-      });
     const path = this.#smallFlows && this.#leastRoundTripMs >= SHORTEST_PATH_MS ? measurePath(this.#socket) : undefined;
-    if (path && this.#smallFlows?.takeBurst(bytes.length, path, performance.now())) withoutPacing(this.#socket, write);
-    else write();
+    if (path && this.#smallFlows?.takeBurst(bytes.length, path, performance.now())) restartBbr(this.#socket);
+    this.#socket.write(bytes, (error) => {
+      if (error) return;
+      if (this.#control === undefined) written();
+      else this.#control.pass(written);
+    });
   }
 
   carrySmallFlows(): void {

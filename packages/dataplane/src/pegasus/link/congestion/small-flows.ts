@@ -6,9 +6,6 @@ export interface IdleSample {
   readonly roundTripMs: number;
   readonly leastRoundTripMs: number;
   readonly unsentBytes: number;
-  /** The time since the last data was sent, and the retransmission timeout. */
-  readonly silentMs: number;
-  readonly timeoutMs: number;
 }
 
 export interface WindowSample {
@@ -22,7 +19,7 @@ export interface WindowSample {
  * trip.
  */
 const BURST_BYTES = 64 * 1024;
-/** A write up to this size adds little to a long queue, so it may skip pacing even then. */
+/** A write up to this size adds little to a long queue, so it may hurry even then. */
 const SMALL_BYTES = 4 * 1024;
 const REFILL_SHARE = 1 / 8;
 
@@ -54,18 +51,16 @@ export class SmallFlowsControl {
   }
 
   /**
-   * Whether this write may leave without pacing. BBR spreads a write over a fraction of the round trip, and pauses every ten
-   * seconds to measure the path. On a mostly idle link, both only add delay.
+   * Whether BBR should restart for this write. It paces at the rate that it has measured, which is low on a mostly idle link,
+   * and pauses every ten seconds to measure the path. A restart paces by the window, and postpones the pause.
    */
   takeBurst(bytes: number, path: IdleSample, nowMs: number): boolean {
     const { roundTripMs, leastRoundTripMs } = path;
     const refilled = (BURST_BYTES * (nowMs - this.#at)) / (leastRoundTripMs * REFILL_SHARE);
     this.#bytes = Math.min(BURST_BYTES, this.#bytes + refilled);
     this.#at = nowMs;
-    // After a pause of a whole timeout, the kernel would shrink the window of any algorithm other than BBR.
-    const isWindowKept = path.silentMs < path.timeoutMs * 0.9;
     const hasRoom = path.unsentBytes === 0 && (bytes <= SMALL_BYTES || roundTripMs < 2 * leastRoundTripMs + 10);
-    if (!isWindowKept || !hasRoom || bytes > this.#bytes) return false;
+    if (!hasRoom || bytes > this.#bytes) return false;
     this.#bytes -= bytes;
     return true;
   }

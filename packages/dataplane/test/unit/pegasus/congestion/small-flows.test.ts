@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { SmallFlowsControl } from "../../../../src/pegasus/link/congestion/small-flows.ts";
 
-const IDLE = { roundTripMs: 80, leastRoundTripMs: 80, unsentBytes: 0, silentMs: 50, timeoutMs: 280 };
-const isUnpaced = (bytes: number, path: Partial<typeof IDLE>) =>
+const IDLE = { roundTripMs: 80, leastRoundTripMs: 80, unsentBytes: 0 };
+const isHurried = (bytes: number, path: Partial<typeof IDLE>) =>
   new SmallFlowsControl().takeBurst(bytes, { ...IDLE, ...path }, 0);
 
 test("answers leave at once, and a stream of them only as fast as the allowance returns", () => {
@@ -12,11 +12,11 @@ test("answers leave at once, and a stream of them only as fast as the allowance 
 });
 
 test("beside a long queue, only a small write leaves at once", () => {
-  expect([300, 30_000].map((bytes) => isUnpaced(bytes, { roundTripMs: 400 }))).toEqual([true, false]);
+  expect([300, 30_000].map((bytes) => isHurried(bytes, { roundTripMs: 400 }))).toEqual([true, false]);
 });
 
-test("BBR keeps a link that is backlogged, or whose window another algorithm would shrink", () => {
-  expect([{ unsentBytes: 1 }, { silentMs: 280 }].map((path) => isUnpaced(300, path))).toEqual([false, false]);
+test("BBR keeps its model on a link that is backlogged", () => {
+  expect(isHurried(300, { unsentBytes: 1 })).toBe(false);
 });
 
 test("a recovery does not shrink the window of the small flows, but a window that stays smaller does", () => {
