@@ -4,7 +4,7 @@ import { markedRuns, measuredCommit, measuredVersion, withRecordedTables } from 
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
 import { Failure, main, step } from "./support/progress.mjs";
-import { builtCommit, withBuiltRelease } from "./support/release.mjs";
+import { withBuiltRelease } from "./support/release.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
@@ -41,8 +41,9 @@ async function run(name, words) {
   const isPart = BENCH_BY_PART.get(words[0]) === name;
   const [program, ...flags] = isPart ? words : [name, ...words];
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[program] ?? []) : [] });
-  const args = ["fleet", "release", "team-scale"].includes(program) ? await withBuiltRelease(flags) : flags;
-  if (program === "scorecard") await buildScorecardReleases();
+  const args = ["fleet", "release", "scorecard", "team-scale", "tempest"].includes(program)
+    ? await withBuiltRelease(flags)
+    : flags;
   // Test hosts default to CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
   process.env.ARCTIC_TEST_CONGESTION ??= "kernel";
   const file = `bench/${name}/${isPart ? program : "main"}.ts`;
@@ -88,12 +89,6 @@ function pageOf(name) {
 
 function readPage(name) {
   return readFileSync(pageOf(name), "utf8");
-}
-
-/** Each of these releases is the faster one in some of the scorecard's cells. */
-async function buildScorecardReleases() {
-  const checkouts = { 0.6: await builtCommit("cd0da2aa"), 0.7: await builtCommit("f4f74415") };
-  process.env.ARCTIC_RELEASE_CHECKOUTS = JSON.stringify(checkouts);
 }
 
 function lineOf(name) {

@@ -1,7 +1,8 @@
-/** Crosses paths with jobs, and compares this tree with routers and with the last releases in each cell. */
+/** Crosses paths with jobs, and compares this tree with routers and with the last release in each cell. */
 import { existsSync } from "node:fs";
 import { basename, resolve } from "node:path";
 import { choiceFlag, numberFlag, parseFlags, refuse } from "@arctic/testkit/base/flags.ts";
+import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import { builtFileIn } from "@arctic/testkit/cluster/cluster.ts";
 import { inParallel } from "@arctic/testkit/sites/jobs.ts";
 import { report } from "../support/report.ts";
@@ -9,7 +10,7 @@ import { attempt } from "../support/side-by-side.ts";
 import { JOBS, type JobName } from "./jobs.ts";
 import { type Heat, measureHeats, type Plan, type Sample } from "./measure.ts";
 import { DEFAULT_PATHS, drawPaths, type Path, parsePath } from "./paths.ts";
-import { ARCTIC, judge, ROUTERS } from "./targets.ts";
+import { ARCTIC, judge, RELEASE, ROUTERS } from "./targets.ts";
 import type { Contender } from "./testbed.ts";
 
 /** On a faster path, each contender needs the machine for itself. */
@@ -23,7 +24,7 @@ const { values } = parseFlags({
     drawn: { type: "string", default: "20" },
     job: { type: "string", multiple: true },
     way: { type: "string", multiple: true },
-    /** A built checkout, which runs as a further release. */
+    /** A built checkout, which runs as a further contender. */
     against: { type: "string", multiple: true, default: [] },
     runs: { type: "string", default: "3" },
     seconds: { type: "string", default: "8" },
@@ -72,11 +73,10 @@ function choosePaths(): Path[] {
 }
 
 function chooseContenders(): Contender[] {
-  const releases: Record<string, string> = JSON.parse(process.env.ARCTIC_RELEASE_CHECKOUTS ?? "{}");
   const usual: Contender[] = [
     { name: ARCTIC, kind: "arctic" },
     { name: ROUTERS, kind: "routers" },
-    ...Object.entries(releases).map(([name, checkout]): Contender => ({ name, kind: "arctic", checkout })),
+    { name: RELEASE, kind: "arctic", checkout: releaseCheckout() },
   ];
   const known: Contender[] = [...usual, { name: "BBR", kind: "bbr" }, { name: "kcptun", kind: "kcptun" }];
   const names = choiceFlag(

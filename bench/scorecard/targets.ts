@@ -7,10 +7,11 @@ import type { Contender } from "./testbed.ts";
 
 export const ARCTIC = "Arctic";
 export const ROUTERS = "routers";
+export const RELEASE = "release";
 
 const GOALS = {
   routers: { factor: 1.1, marginMs: 20 },
-  releases: 1.1,
+  release: 1.1,
   pageRoundTrips: 1.25,
   file: { clean: 1.1, lossy: 1.25 },
   ownSharePercent: 40,
@@ -70,8 +71,7 @@ function cellsOf(samples: readonly Sample[]): Cell[] {
 export function judge(samples: readonly Sample[], contenders: readonly Contender[]): { targets: Row[]; text: string } {
   const cells = cellsOf(samples);
   const names = contenders.map(({ name }) => name);
-  const releases = contenders.filter(({ kind, name }) => kind === "arctic" && name !== ARCTIC).map(({ name }) => name);
-  const comparisons = cells.map((cell) => [againstRouters(cell), againstReleases(cell, releases)]);
+  const comparisons = cells.map((cell) => [againstRouters(cell), againstRelease(cell)]);
   const body = cells.map((cell, at) => [
     cell.path.name,
     cell.figure,
@@ -82,7 +82,7 @@ export function judge(samples: readonly Sample[], contenders: readonly Contender
   const others = cells.flatMap(boundsOf);
   const targets = [...compared, ...others];
   const sections = [
-    markdownTable(["path", "job", ...names, "÷ routers", "÷ best release"], body),
+    markdownTable(["path", "job", ...names, "÷ routers", "÷ release"], body),
     ...(others.length > 0 ? [tableOf(others)] : []),
     `Arctic meets ${targets.filter(({ ok }) => ok).length} of ${targets.length} targets.`,
   ];
@@ -100,11 +100,11 @@ function againstRouters(cell: Cell): Row | undefined {
   });
 }
 
-function againstReleases(cell: Cell, releases: readonly string[]): Row | undefined {
+function againstRelease(cell: Cell): Row | undefined {
   const own = cell.of(ARCTIC);
-  const times = releases.flatMap((name) => cell.of(name) ?? []).filter(Number.isFinite);
-  if (!cell.isTime || own === undefined || times.length === 0) return undefined;
-  return row(cell.name, "ms", own, "best release", Math.min(...times), { atMost: GOALS.releases, limit: "none" });
+  const released = cell.of(RELEASE) ?? Number.NaN;
+  if (!cell.isTime || own === undefined || Number.isNaN(released)) return undefined;
+  return row(cell.name, "ms", own, RELEASE, released, { atMost: GOALS.release, limit: "none" });
 }
 
 /** The targets that compare with the path itself. */

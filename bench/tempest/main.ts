@@ -1,23 +1,31 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
-import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { choiceFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
+import { ulid } from "ulid";
 import { ensureUnpacked } from "../../test/lab/image.ts";
 import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "../dataplane/load.ts";
 import { type Contender, interleave, medianRow } from "../dataplane/rounds.ts";
 import { requestContender } from "../dataplane/tcp-contenders.ts";
-import { namespacesOf, SERVICE, type Testbed, withTestbeds } from "../dataplane/testbeds.ts";
+import { namespacesOf, type Open, SERVICE, type Testbed, withTestbeds } from "../dataplane/testbeds.ts";
 import { rawTunnelTestbed, tempestTestbed } from "../dataplane/tunnel-testbeds.ts";
 import type { Target } from "../support/report.ts";
 import { limited, type Row, report, row } from "../support/report.ts";
+import { routerRows } from "./router.ts";
 
 /**
  * Compares Tempest with a bare wireguard-go between the same hosts: TCP with `--no-proxy`, small datagrams, echoes, the
  * bytes added to a packet, and memory with 100 peers. It also compares TCP with Debian 13's wireguard-go at both ends,
- * which has segmentation offloads.
+ * which has segmentation offloads, and a router's own traffic with and without Arctic.
  */
 
-const { values } = parseFlags({ options: { rounds: { type: "string", default: "5" }, json: { type: "boolean" } } });
+const { values } = parseFlags({
+  options: {
+    rounds: { type: "string", default: "5" },
+    part: { type: "string", multiple: true },
+    json: { type: "boolean" },
+  },
+});
 const SERVER = "10.71.3.2";
 const SECONDS = 3;
 const PEERS = 100;
@@ -28,8 +36,6 @@ interface Measured {
   readonly echoMs: number;
   readonly datagramsPerSecond: number;
 }
-
-type Open = <C extends Testbed>(testbed: Promise<C>) => Promise<C>;
 
 async function measureBoth(open: Open, wireguardFile?: string) {
   const tempest = await open(tempestTestbed(wireguardFile));
@@ -63,7 +69,10 @@ async function compare(open: Open): Promise<Row[]> {
   return [
     rowOf("one TCP stream with `--no-proxy`", "Mbit/s", ({ mbps }) => mbps, { atLeast: 0.85, limit: 0.5 }),
     rowOf("the tunnel processes' CPU", "CPU-s/GB", ({ cpuPerGb }) => cpuPerGb, { atLeast: 0 }),
-    rowOf("small UDP echoes", "echoes/s", ({ datagramsPerSecond }) => datagramsPerSecond, { atLeast: 0 }),
+    rowOf("small UDP echoes", "echoes/s", ({ datagramsPerSecond }) => datagramsPerSecond, {
+      atLeast: 0.85,
+      limit: 0.5,
+    }),
     row("bytes added to a packet", "bytes", await addedBytes(tempest), raw.name, await addedBytes(raw), { atMost: 1 }),
     limited("latency added to an echo", "ms", Math.max(0.001, added ?? NaN), 0.1),
   ];
@@ -110,14 +119,14 @@ async function manyPeers(open: Open): Promise<Row[]> {
   const { pair, world } = testbed;
   const identity = await pair.client("b").identity();
   const peers = Array.from({ length: PEERS }, (_, at) => ({
-    peer_id: at === 0 ? PEER_B : `peer_01BX5ZZKBK${randomId(16)}`,
+    peer_id: at === 0 ? PEER_B : `peer_${ulid()}`,
     name: `peer${at}`,
     addresses: [`10.71.2.${2 + at}`],
     pegasus: identity.pegasus,
     tunnel: at === 0 ? identity.tunnel : { ...identity.tunnel, public_key: randomBytes(32).toString("base64url") },
   }));
   const services = peers.map(({ peer_id }, at) =>
-    service(at === 0 ? SERVICE : `svc_01CX5ZZKBK${randomId(16)}`, "entry", peer_id, {
+    service(at === 0 ? SERVICE : `svc_${ulid()}`, "entry", peer_id, {
       routes: [{ route_id: 1, priority: 0, dest_cidr: at === 0 ? "10.71.3.0/24" : `10.99.${at}.0/24` }],
     }),
   );
@@ -136,9 +145,13 @@ async function manyPeers(open: Open): Promise<Row[]> {
   ];
 }
 
-const CROCKFORD = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
-const randomId = (length: number): string => [...randomBytes(length)].map((byte) => CROCKFORD[byte % 32]).join("");
-
+const PARTS = {
+  router: (open: Open) => routerRows(open, 2 * Number(values.rounds) - 1),
+  tunnel: compare,
+  offloads: withOffloads,
+  peers: manyPeers,
+};
 const rows: Row[] = [];
-for (const part of [compare, withOffloads, manyPeers]) rows.push(...(await withTestbeds(part)));
+for (const name of choiceFlag("part", values.part, ["router", "tunnel", "offloads", "peers"] as const))
+  rows.push(...(await withTestbeds(PARTS[name])));
 report(rows);

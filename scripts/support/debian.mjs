@@ -109,7 +109,7 @@ export const benchPackages = {
   ],
   relay: trafficPackages,
   uplinks: [...trafficPackages, "mptcpize"],
-  tempest: [...trafficPackages, "iperf3", "mmdebstrap"],
+  tempest: [...trafficPackages, "ethtool", "iperf3", "mmdebstrap"],
   release: [...trafficPackages, "iperf3"],
   access: trafficPackages,
   devices: trafficPackages,
