@@ -38,12 +38,16 @@ describeUnlessMissing(await missingForWorld(), "spare machines beside stateful r
     await on("north-pc", `ip route add 192.168.2.0/24 via 192.168.1.5; ${DOWNLOAD}; ip route delete 192.168.2.0/24`);
     const redirects = (value: number) => `sysctl -qw net.ipv4.conf.eth0.accept_redirects=${value}`;
     await on("north-pc", `${redirects(1)}; ping -c 1 192.168.1.5`);
-    await until("north-pc", `${DOWNLOAD}; ip route get ${SOUTH_PC} | grep redirected`);
-    await on("north-pc", `${redirects(0)}; ip route flush cache; ${DOWNLOAD}`);
+    // A router sends no more redirects to an address that has ignored nine of them.
+    const fresh = "192.168.1.77";
+    await on("north-pc", `ip address add ${fresh}/24 dev eth0`);
+    const download = DOWNLOAD.replace("curl", `curl --interface ${fresh}`);
+    await until("north-pc", `${download}; ip route get ${SOUTH_PC} | grep redirected`);
+    await on("north-pc", `${redirects(0)}; ip address delete ${fresh}/24 dev eth0; ip route flush cache; ${DOWNLOAD}`);
   });
 
   test("replies return through the router as soon as a flushed table is back", async () => {
-    await on("north", "nft flush ruleset; until nft list chain inet arctic router_return; do sleep 0.05; done");
+    await on("north", "nft flush ruleset; until nft list chain inet arctic router_request; do sleep 0.05; done");
     await on("north-pc", FETCH);
   });
 

@@ -18,7 +18,8 @@ describeUnlessMissing(missing, "two hosts that send everything through each othe
   let pair: Pair;
 
   beforeAll(async () => {
-    pair = await startPair();
+    // A query to the machine's own name server would enter a service, too.
+    pair = await startPair(["--dns-upstreams", "127.0.0.1"]);
     const a = await pair.client("a").identity();
     const b = await pair.client("b").identity();
     const both = (host: "a" | "b", peerId: string): PlanService[] => [
