@@ -293,7 +293,7 @@ test("a retired worker does not dial a peer that has no flows there", async () =
   expect(dials).toBe(0);
 });
 
-test("the tunnel's packets travel over the links if UDP does not pass", async () => {
+test("the tunnel's packets travel over the links if UDP does not pass, also after the two ends change roles", async () => {
   const entry = await startHost("A");
   const exit = await startHost("B");
   const atEntry = createSocket("udp4");
@@ -309,25 +309,33 @@ test("the tunnel's packets travel over the links if UDP does not pass", async ()
   const entryPort = spares[0].address().port;
   const exitPort = spares[1].address().port;
   await Promise.all(spares.map((spare) => once(spare.close(), "close")));
-  entry.apply(
-    planOf({
-      services: [service("entry", exit.peer)],
-      tunnelPort: atEntry.address().port,
-      peers: [{ ...exit.peer, packetPort: entryPort }],
-    }),
-  );
-  exit.apply(
-    planOf({
-      services: [service("exit", entry.peer)],
-      tunnelPort: atExit.address().port,
-      peers: [{ ...entry.peer, packetPort: exitPort }],
-    }),
-  );
+  const apply = (first: "entry" | "exit", second: "entry" | "exit") => {
+    entry.apply(
+      planOf({
+        services: [service(first, exit.peer)],
+        tunnelPort: atEntry.address().port,
+        peers: [{ ...exit.peer, packetPort: entryPort }],
+      }),
+    );
+    exit.apply(
+      planOf({
+        services: [service(second, entry.peer)],
+        tunnelPort: atExit.address().port,
+        peers: [{ ...entry.peer, packetPort: exitPort }],
+      }),
+    );
+  };
+  apply("entry", "exit");
   atEntry.send("a handshake", entryPort, "127.0.0.1");
   const [asked, from] = await once(atExit, "message");
   expect([String(asked), from.port]).toEqual(["a handshake", exitPort]);
   atExit.send("its answer", from.port, "127.0.0.1");
   expect(String((await once(atEntry, "message"))[0])).toBe("its answer");
+
+  apply("exit", "entry");
+  const sending = setInterval(() => atExit.send("a probe", exitPort, "127.0.0.1"), 100);
+  cleanUps.push(() => clearInterval(sending));
+  expect(String((await once(atEntry, "message"))[0])).toBe("a probe");
 });
 
 test("a dial fails normally if the links to its relay are gone, as in a retired worker", async () => {

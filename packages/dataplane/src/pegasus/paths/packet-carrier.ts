@@ -110,7 +110,16 @@ export class PacketCarrier {
     } else {
       if (!this.#isBacklogged) this.#write(packet);
       if (this.#isOpener) this.#direct?.offer();
+      else if (this.#isDeserted) this.#open();
     }
+  }
+
+  /**
+   * Whether the peer's flow has lost its links. Its session then waits for minutes, although the peer may never dial again
+   * because its last rule to this site is gone.
+   */
+  get #isDeserted(): boolean {
+    return !this.#isOpener && this.#flow?.checkPath(performance.now(), Number.POSITIVE_INFINITY) === false;
   }
 
   #write(packet: Buffer): void {
@@ -127,7 +136,10 @@ export class PacketCarrier {
     this.#options.whenUp((mux) => {
       this.#isOpening = false;
       if (mux === undefined) this.#waiting = [];
-      else if (this.#flow === undefined) this.take(mux.open({ type: "packets" }), true);
+      else if (this.#flow === undefined || this.#isDeserted) {
+        this.#flow?.reset("cancelled");
+        this.take(mux.open({ type: "packets" }), true);
+      }
     });
   }
 }
