@@ -81,7 +81,10 @@ function remoteRanges(name: string, { networks, rules }: Access): string[] {
         return name === device ? DEVICE_RANGE : part ? formatCidr(part) : as;
       }),
   );
-  return [...new Set(ranges)].sort();
+  // A route to addresses that the site uses itself would replace the router's own route to its LAN.
+  const atSite = networks.filter((one) => isLocal(one) && !one.isInternet).flatMap(({ cidr }) => parseCidr(cidr) ?? []);
+  const isAtSite = (range: string) => [parseCidr(range)].some((one) => one && atSite.some((own) => contains(own, one)));
+  return [...new Set(ranges)].filter((range) => !isAtSite(range)).sort();
 }
 
 /** Says what a change asks of the routers beside which gateways stand. */

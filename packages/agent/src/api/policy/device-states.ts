@@ -154,7 +154,7 @@ function stateText(name: string, { code, facts }: CodedState): string {
     case "connected":
       return `${name} is connected: its last handshake with ${facts.gateway} was at ${time(facts.handshake_at)}`;
     case "disconnected":
-      return `${name} is not connected: its last handshake with ${facts.gateway} was at ${time(facts.handshake_at)}. ${remedy}`;
+      return `${name} is not connected: its last handshake with ${facts.gateway} was at ${time(facts.handshake_at)}. ${remedy}. If the tunnel is on, turn it off and on, so that it looks up the gateway's address again`;
     case "never_connected":
       return `${name} has never connected: ${facts.gateway} has had no handshake with its current key. ${remedy}`;
     case "not_seen":

@@ -14,6 +14,7 @@ import {
   isLapsed,
   isLockedOut,
   isSameFamily,
+  missingRoute,
   networkEntries,
   Refusal,
   resolverVerdict,
@@ -57,7 +58,10 @@ export const traceHandlers: Pick<Handlers, "trace"> = {
     const trace =
       lockedOutTrace(devices) ??
       withDevices((await traceToResolver(call, request)) ?? (await traceHere(call, request, isExit)), devices);
-    const traced = { source: request.source, ...trace, destination: request.destination, devices };
+    const client = trace.source ?? request.source;
+    const called = devices?.destination && !isAbsent(devices.destination) ? destination.device : undefined;
+    const hops = called && client ? withWayBack(peer, trace.hops, called, client) : trace.hops;
+    const traced = { source: request.source, ...trace, hops, destination: request.destination, devices };
     return reply({
       ...traced,
       lookup: lookup && withOtherAddresses(peer, lookup, { ...request, source: traced.source }, ends),
@@ -134,10 +138,10 @@ async function traceHere(call: Call<"trace">, request: TraceRequest, isExit: boo
   await peer.dataplane.settled();
   const stopped = planFaultOf(peer, peer.identity.peerId);
   if (stopped !== undefined) return { hops: [failing(isExit ? "exit" : "entry", faultAdvice(stopped))] };
-  const trace = await askDataplane(call, (dataplane) => dataplane.trace(request));
+  const here = peer.nameOf(peer.identity.peerId);
+  const trace = await askDataplane(call, (dataplane) => dataplane.trace(request), here);
   const taking = networkEntries(peer.dataplane.planned).find(({ service_id }) => service_id === trace.service_id);
   const exit = taking && { id: taking.peer_id, name: peer.nameOf(taking.peer_id as PeerId) };
-  const here = peer.nameOf(peer.identity.peerId);
   // A suggested rule names a device, because its address can pass to another one.
   const devices = hasScope(call, "access.read") ? peer.policy.devices : [];
   const named = (word: string): string => devices.find(({ address }) => address === word)?.name ?? word;
@@ -176,6 +180,19 @@ function withDevices(trace: Trace, { source, destination, file_warning }: Device
   if (source !== undefined && !isAbsent(source) && !hasEntered) hops = withLapse(hops, source);
   if (destination !== undefined && !isDestinationNamed) hops = withLapse(hops, destination);
   return { ...trace, hops };
+}
+
+/** Says what a connected device needs in order to answer a client. */
+function withWayBack(
+  peer: LocalPeer,
+  hops: Hop[],
+  device: NonNullable<ConnectionEnd["device"]>,
+  client: string,
+): Hop[] {
+  const seen = asRulesSeeIt(peer, client);
+  const need =
+    missingRoute(peer, device, seen)?.text ?? `the LAN in which ${device.name} is now must not contain ${seen}`;
+  return hops.map((hop) => (hop.name === "destination" && hop.status === "failing" ? also(hop, need) : hop));
 }
 
 /** Adds an ended lease to the first failure. */

@@ -50,7 +50,8 @@ function followSent(traffic: Traffic, topology: Topology): Followed {
     // No rule can name an address outside the networks.
     const isUnnamed = to === undefined && first?.code === "no_rule";
     const said = isUnnamed ? undefined : first?.reason;
-    const refusal = first?.type === "refused" && !isUnnamed ? first.reason : whyIgnored({ traffic, lan, to }, said);
+    const refusal =
+      first?.type === "refused" && !isUnnamed ? first.reason : whyIgnored({ traffic, lan, to }, topology, said);
     return {
       is_allowed: false,
       ...ends,
@@ -144,11 +145,14 @@ function notesOn(peer: PeerId, { gateways, hopAt, isDown }: Topology): string[] 
 const ADD_NETWORK = "add its LAN with arctic networks add CIDR --peer PEER";
 
 /** Explains, in terms of networks, why no gateway takes a connection. `said` is the reason that the entry gave. */
-function whyIgnored({ traffic, lan: from, to }: Asked, said = ""): string {
+function whyIgnored({ traffic, lan: from, to }: Asked, { access }: Topology, said = ""): string {
   const source = formatAddress(traffic.source);
   const destination = formatAddress(traffic.destination);
   if (from === undefined)
     return `${source} is in no network of the cluster, and no service carries its traffic: ${ADD_NETWORK}. If its network is mapped, give the mapped address`;
+  const flaw = to === undefined ? access.flawOfAddress(destination) : undefined;
+  if (flaw?.cause === "unmapped_address")
+    return `${destination} is in the mapped network ${flaw.network}: use the mapped address ${flaw.mapped}`;
   if (to === undefined) return `${destination} is in no network of the cluster; ${said || ADD_NETWORK}`;
   if (to.isInternet)
     return `no rule sends ${source} in ${from.name} to ${destination} in ${to.name}, or its gateway is in that network itself: arctic access allow --from ${from.name} --to ${to.name}`;

@@ -55,6 +55,9 @@ export class RouterWatch {
     const questions = questionsOf(table, host);
     if (isDeepStrictEqual(questions, this.#questions) && (questions !== undefined || this.refused.length === 0)) return;
     this.stop();
+    // Routes to this host's former address prove nothing.
+    if (this.#questions && questions && this.#questions.router.via.value !== questions.router.via.value)
+      this.#proven.clear();
     this.#questions = questions;
     this.#rounds = new AbortController();
     const distant = questions?.distant.map(({ real }) => formatCidr(real)) ?? [];

@@ -190,7 +190,7 @@ async function tcpHop(
 
 /** Tests a UDP destination with pings. A firewall may treat ICMP and UDP differently, so the result is inconclusive. */
 async function udpHop(client: IpAddress | undefined, server: IpAddress, context: DestinationContext): Promise<Hop> {
-  const untested = "not tested: a UDP server answers only the requests of its own protocol";
+  const untested = `not tested: a UDP server answers only the requests of its own protocol. ${formatAddress(server)} must be up, listen on that port, and accept the client in its firewall`;
   const bypass = client && (await bypassOf(server, client, context));
   if (client === undefined || typeof bypass !== "object") return unknown("destination", untested);
   return unknown("destination", withRouteBack(`${untested}. However, ${bypass.text}`, server, client, context));

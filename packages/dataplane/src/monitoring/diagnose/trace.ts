@@ -213,7 +213,7 @@ export function hopsOfProbe(
   client?: IpAddress,
 ): Hop[] {
   const to = `${formatAddress(destination)} port ${port}`;
-  const ifSilent = `${SERVER_QUESTIONS}? Its answers must lead back to ${exit}.${client ? ` If they go through another router (an asymmetric route), give that router a route to ${formatAddress(client)} via ${exit}, or masquerade the network` : ""}`;
+  const ifSilent = `${SERVER_QUESTIONS}? Its answers must lead back to ${exit}.${client ? ` If they go through another router (an asymmetric route), give that router a route to ${formatAddress(client)} via ${exit}, or masquerade the server's network` : ""}`;
   if (outcome.type === "no_link")
     return [
       failing("link", `no link to ${exit}: ${outcome.reason}. TCP must pass to its Pegasus port (61000 by default)`),
@@ -230,7 +230,8 @@ export function hopsOfProbe(
   const { code } = outcome;
   if (code === "link_lost" || code === "stopping" || code === "overloaded")
     return [failing("link", `${exit} dropped it (${code.replace("_", " ")}): try again`)];
-  if (code === "not_admitted" || code === "cancelled") return [link, failing("exit", `${exit} does not allow it`)];
+  if (code === "not_admitted" || code === "cancelled")
+    return [link, failing("exit", `${exit} does not allow it. It gets new rules only while its agent runs`)];
   const failure = code === "connect_timeout" ? `did not answer the exit: ${ifSilent}` : CONNECT_FAILURES[code];
   return [link, ok("exit", `${exit} allows it`), failing("destination", `${to} ${failure}`)];
 }
