@@ -116,7 +116,7 @@ export class LinkControl {
 
   #apply({ action, bytesPerMs, windowBytes }: Decision): void {
     if (action !== undefined) {
-      // BBR derives its first pace from the limit in force, and a change of the algorithm ends pacing until the next limit.
+      // BBR derives its first pace from the limit in force.
       this.#setLimit(undefined);
       if (action === "slow-start") slowStart(this.#socket);
       else restartBbr(this.#socket);

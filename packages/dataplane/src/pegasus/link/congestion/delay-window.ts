@@ -41,7 +41,6 @@ export class DelayWindow {
   #bytes: number | undefined;
   /** The round trip at which the path's queue last overflowed. */
   #overflow = { roundTripMs: 0, atMs: Number.NEGATIVE_INFINITY };
-  #lostSegments = 0;
 
   lift(): void {
     this.#bytes = undefined;
@@ -80,13 +79,10 @@ export class DelayWindow {
   }
 
   /** For a while after an overflow, the link uses at most half of the path's queue. */
-  #longestMs({ sample, roundTrip, fullness, nowMs }: PathEstimate): number {
-    const { currentMs, floorMs, noiseMs, isShifted } = roundTrip;
-    // A neighbour backs off after a single loss. A link that ignored that loss would take the neighbour's share.
-    const hasLost = sample.lostSegments > this.#lostSegments && isShifted && exceedsFloor(roundTrip);
-    this.#lostSegments = sample.lostSegments;
+  #longestMs({ roundTrip, fullness, nowMs }: PathEstimate): number {
+    const { currentMs, floorMs, noiseMs } = roundTrip;
     const isRecent = nowMs - this.#overflow.atMs <= DELAY_WINDOW_TIMING.overflowMs;
-    if (hasLost || fullness === "dropping")
+    if (fullness === "dropping")
       this.#overflow = { roundTripMs: Math.max(currentMs, isRecent ? this.#overflow.roundTripMs : 0), atMs: nowMs };
     return isRecent
       ? floorMs + Math.max(noiseMs, (this.#overflow.roundTripMs - floorMs) / 2)
