@@ -74,7 +74,7 @@ async function bulk(open: Open): Promise<Row[]> {
     plan([arctic, rival, nebula]),
   );
   return [
-    bulkRow("two hops, TLS 1.3", rounds, arctic, rival, { atLeast: 0.85, limit: 0.75 }),
+    bulkRow("two hops, TLS 1.3", rounds, arctic, rival, { atLeast: 1, limit: 0.75 }),
     cpuRow("two hops, both relays' CPU", rounds, arctic, rival),
     bulkRow("two hops, against Nebula", rounds, arctic, nebula, { atLeast: 1 }),
   ];
@@ -91,7 +91,7 @@ async function busy(open: Open): Promise<Row[]> {
       ours: both[0].name,
       rival: both[1].name,
       of: ({ perSecond }) => perSecond,
-      target: { atLeast: 0.75 },
+      target: { atLeast: 0.9, limit: 0.6 },
     }),
   ];
 }

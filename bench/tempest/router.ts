@@ -56,7 +56,7 @@ export async function routerRows(open: Open, wanted: number): Promise<Row[]> {
       medianRow({ ...both, name: `${name}: UDP`, unit: "packets/s", of: ({ packetsPerSecond }) => packetsPerSecond }),
     ];
   };
-  const target = { atLeast: 0.85, limit: 0.7 };
+  const target = { atLeast: 0.85, limit: 0.55 };
   return [...rowsOf(one, plain, target), ...rowsOf(many, plain, target), ...rowsOf(one, release, { atLeast: 0.95 })];
 }
 

@@ -170,7 +170,10 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await page.locator(".wrong", { hasText: "Port" }).waitFor();
     await page.getByLabel("Port").fill("443");
     await press("Trace");
-    await page.getByRole("alert").getByText("the data plane of this host did not answer").waitFor();
+    await page
+      .getByRole("alert")
+      .getByText(/the data plane of \S+ did not answer/)
+      .waitFor();
   });
 
   it("invites a host, and shows when it has joined", async () => {
