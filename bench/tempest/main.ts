@@ -2,7 +2,6 @@ import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { choiceFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
-import { ulid } from "ulid";
 import { ensureUnpacked } from "../../test/lab/image.ts";
 import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "../dataplane/load.ts";
 import { type Contender, interleave, medianRow } from "../dataplane/rounds.ts";
@@ -11,7 +10,7 @@ import { namespacesOf, type Open, SERVICE, type Testbed, withTestbeds } from "..
 import { rawTunnelTestbed, tempestTestbed } from "../dataplane/tunnel-testbeds.ts";
 import type { Target } from "../support/report.ts";
 import { limited, type Row, report, row } from "../support/report.ts";
-import { routerRows } from "./router.ts";
+import { numberedId, routerRows } from "./router.ts";
 
 /**
  * Compares Tempest with a bare wireguard-go between the same hosts: TCP with `--no-proxy`, small datagrams, echoes, the
@@ -119,14 +118,14 @@ async function manyPeers(open: Open): Promise<Row[]> {
   const { pair, world } = testbed;
   const identity = await pair.client("b").identity();
   const peers = Array.from({ length: PEERS }, (_, at) => ({
-    peer_id: at === 0 ? PEER_B : `peer_${ulid()}`,
+    peer_id: at === 0 ? PEER_B : numberedId("peer", at),
     name: `peer${at}`,
     addresses: [`10.71.2.${2 + at}`],
     pegasus: identity.pegasus,
     tunnel: at === 0 ? identity.tunnel : { ...identity.tunnel, public_key: randomBytes(32).toString("base64url") },
   }));
   const services = peers.map(({ peer_id }, at) =>
-    service(at === 0 ? SERVICE : `svc_${ulid()}`, "entry", peer_id, {
+    service(at === 0 ? SERVICE : numberedId("svc", at), "entry", peer_id, {
       routes: [{ route_id: 1, priority: 0, dest_cidr: at === 0 ? "10.71.3.0/24" : `10.99.${at}.0/24` }],
     }),
   );

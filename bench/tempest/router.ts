@@ -6,7 +6,6 @@ import { LANS } from "@arctic/testkit/dataplanes/networks.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { PEER_A, planOf, service } from "@arctic/testkit/dataplanes/plans.ts";
 import type { World } from "@arctic/testkit/hosts/world.ts";
-import { ulid } from "ulid";
 import { type Contender, interleave, medianRow } from "../dataplane/rounds.ts";
 import {
   BUILT,
@@ -60,6 +59,8 @@ export async function routerRows(open: Open, wanted: number): Promise<Row[]> {
   return [...rowsOf(one, plain, target), ...rowsOf(many, plain, target), ...rowsOf(one, release, { atLeast: 0.95 })];
 }
 
+export const numberedId = (prefix: string, number: number): string => `${prefix}_${String(number).padStart(26, "0")}`;
+
 async function makeRouter(world: World): Promise<void> {
   await forwarding(world, "a");
   await world.inside("a", "nft", NAT);
@@ -80,7 +81,7 @@ async function gateway(name: string, sites: number, main: string): Promise<Testb
 async function planWith(count: number, pair: Pair): Promise<NetworkPlan> {
   const [lan] = LANS.a;
   const { pegasus, tunnel } = await pair.client("b").identity();
-  const sites = Array.from({ length: count }, (_, at) => ({ id: `peer_${ulid()}`, cidr: `10.100.${at}.0/24` }));
+  const sites = Array.from({ length: count }, (_, at) => ({ id: numberedId("peer", at), cidr: `10.100.${at}.0/24` }));
   const peers = sites.map(({ id }) => ({
     peer_id: id,
     name: id,
@@ -89,7 +90,7 @@ async function planWith(count: number, pair: Pair): Promise<NetworkPlan> {
     tunnel: { ...tunnel, public_key: randomBytes(32).toString("base64url") },
   }));
   const leg = (role: "entry" | "exit", peer: string, source_cidr: string, dest_cidr: string) =>
-    service(`svc_${ulid()}`, role, peer, {
+    service(peer.replace("peer_0", role === "entry" ? "svc_0" : "svc_1"), role, peer, {
       routes: [{ route_id: 1, priority: 0, source_cidr, dest_cidr }],
       fully_transparent: true,
       is_filtered: true,

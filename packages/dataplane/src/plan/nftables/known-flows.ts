@@ -1,6 +1,5 @@
 import { VETH } from "../desired/veth.ts";
-import type { TableParts } from "./nft.ts";
-import { type Chain, digestOf, expiring, FAMILIES, FAMILY, ICMPV6, setOf } from "./nft-objects.ts";
+import { type Chain, digestOf, expiring, FAMILIES, FAMILY, ICMPV6, type NftSet, setOf } from "./nft-objects.ts";
 import { FROM_PEER } from "./tunnel-chains.ts";
 
 /**
@@ -24,7 +23,7 @@ export const takeKnown = (end: End): string => `jump known_at_${end}`;
 export const learn = (end: End): string => `${ENDS[end].condition} jump learn_at_${end}`;
 
 /** @param rest all that decides a flow's verdict */
-export function knownFlowParts(rest: TableParts): TableParts {
+export function knownFlowParts(rest: object): { sets: NftSet[]; chains: Chain[] } {
   const edition = digestOf(JSON.stringify(rest));
   const ends = ["entry", "exit"] as const;
   const nameOf = (end: End, family: 4 | 6): string => `${end}_flows${family}_${edition}`;
