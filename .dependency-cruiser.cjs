@@ -1,7 +1,7 @@
 /** Which file may import which (ARCHITECTURE.md). Each rule's comment is the reason that a broken build shows. */
 const coreOrder = [
-  "faults",
   "base",
+  "faults",
   "encoding",
   "readers",
   "crypto",

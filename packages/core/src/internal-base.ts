@@ -3,4 +3,5 @@
 export { keepLatest, memoized, setLatest } from "./base/collections.ts";
 export { isContainerBridge } from "./base/container-bridges.ts";
 export { messageOf } from "./base/message-of.ts";
+export { NOT_PUBLIC } from "./base/not-public.ts";
 export { backoffMs, TokenBucket } from "./base/pacing.ts";

@@ -1,6 +1,5 @@
 /** For Arctic's own packages of the same version. These exports are not for applications, and may change in any version. */
 
-export { NOT_PUBLIC } from "./access/access.ts";
 export { DEFAULTS_FIELDS, isClientIpv6 } from "./access/devices.ts";
 export { answersItself, DNS_LIMITS, isDnsName, OWN_NAMES } from "./access/dns.ts";
 export { readDnsName, readForwarder, withoutClusterDomain } from "./access/dns-readers.ts";

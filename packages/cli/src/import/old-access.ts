@@ -4,7 +4,7 @@ import type { Network } from "@arctic/client";
 import { dnsNameOf } from "@arctic/controlplane";
 import { ALL, gatewaySelector } from "@arctic/core/access";
 import { type Cidr, formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
-import { NOT_PUBLIC } from "@arctic/core/internal";
+import { NOT_PUBLIC } from "@arctic/core/internal/base";
 import { contains, overlaps } from "@arctic/core/match";
 import { freeName } from "../access/flags.ts";
 import type { ImportTarget } from "./server-plan.ts";

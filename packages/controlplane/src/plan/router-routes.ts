@@ -4,7 +4,8 @@ import type { ChangeEffects } from "@arctic/client/schema";
 import type { Access, Gateway, Gateways, Network, ResolvedRule, Site } from "@arctic/core/access";
 import { contains, isOwnAddress, overlaps } from "@arctic/core/access";
 import { type Cidr, formatAddress, formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
-import { NOT_PUBLIC, ownAddressesIn } from "@arctic/core/internal";
+import { ownAddressesIn } from "@arctic/core/internal";
+import { NOT_PUBLIC } from "@arctic/core/internal/base";
 import { shortNames } from "./effect-text.ts";
 
 type Note = NonNullable<ChangeEffects["rerouted"]>[number];

@@ -2,7 +2,7 @@
 
 import type { Peer } from "@arctic/client";
 import { type Cidr, isInCidr, parseAnyAddress, parseCidr } from "@arctic/core/cidr";
-import { NOT_PUBLIC } from "@arctic/core/internal";
+import { NOT_PUBLIC } from "@arctic/core/internal/base";
 import { isAgent } from "../resources/configuration.ts";
 
 /** Returns the only member with a public address, if it announces no name. */

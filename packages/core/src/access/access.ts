@@ -2,6 +2,7 @@
  * Resolves networks and rules into the connections that they allow. Rules only allow, so their order does not matter.
  */
 
+import { NOT_PUBLIC } from "../base/not-public.ts";
 import {
   type Cidr,
   formatAddress,
@@ -75,22 +76,6 @@ type FlawFacts = Extract<FactsOf<"rule_matches_nothing">, { selector: string }>;
 
 /** Why a named server, or one of its addresses, has no effect. These are the facts of the fault `server_unusable`. */
 type ServerFlaw = FactsOf<"server_unusable">;
-
-/** Addresses that are not on the internet (RFC 6890). */
-export const NOT_PUBLIC: readonly string[] = [
-  "0.0.0.0/8",
-  "10.0.0.0/8",
-  "100.64.0.0/10",
-  "127.0.0.0/8",
-  "169.254.0.0/16",
-  "172.16.0.0/12",
-  "192.0.0.0/24",
-  "192.168.0.0/16",
-  "224.0.0.0/3",
-  "::/3",
-  "4000::/2",
-  "8000::/1",
-];
 
 /** Networks and rules, resolved. Pure. */
 export class Access {

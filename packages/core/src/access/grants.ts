@@ -1,8 +1,9 @@
 /** Flattens rules into grants, the form in which two states can be compared. */
 
 import { groupBy } from "../base/collections.ts";
+import { NOT_PUBLIC } from "../base/not-public.ts";
 import { type Cidr, formatCidr, parseCidr } from "../encoding/cidr.ts";
-import { type Access, NOT_PUBLIC, type ResolvedRule } from "./access.ts";
+import type { Access, ResolvedRule } from "./access.ts";
 import { commonPorts, contains, type Match, overlaps } from "./match.ts";
 import { atItsSite } from "./matches-at-gateway.ts";
 import { gatewaySelector } from "./names.ts";

@@ -1,6 +1,7 @@
 /** Decides the connections that a gateway leaves to its own routes: within its site, or through its uplink. Pure. */
+
+import { NOT_PUBLIC } from "../../base/not-public.ts";
 import { type Cidr, formatAddress, type IpAddress, isInCidr, parseCidr } from "../../encoding/cidr.ts";
-import { NOT_PUBLIC } from "../access.ts";
 import { connectedLans } from "../gateways.ts";
 import { ruleClosingUplink } from "../internet-ipv6.ts";
 import { atItsSite } from "../matches-at-gateway.ts";

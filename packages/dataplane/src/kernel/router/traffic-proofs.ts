@@ -1,6 +1,6 @@
 /** Finds the questions about the router that users' own connections have answered. */
 
-import { NOT_PUBLIC } from "@arctic/core/internal";
+import { NOT_PUBLIC } from "@arctic/core/internal/base";
 import { type Cidr, formatAddress, type IpAddress, isInCidr, parseCidr } from "../../base/addresses/cidr.ts";
 import type { DeleteFlows, TrackedFlow } from "../../base/linux/netlink/conntrack.ts";
 import type { Questions } from "./questions.ts";
