@@ -40,7 +40,7 @@ describeUnlessMissing(await missingForWorld(), "everyday changes after the first
       "cloud",
       "arctic devices update laptop --mtu 1200 --new-file --out fresh.conf",
     );
-    await copyFile(current(), "cloud", "fresh.conf", "laptop", /as (\S+), and run/.exec(output)?.[1]);
+    await copyFile(current(), "cloud", "fresh.conf", "laptop", /as (\S+)\. Then/.exec(output)?.[1]);
     for (const line of output.match(/^ {4}.+/gm) ?? []) await must(current(), "laptop", line);
     expect(await must(current(), "laptop", "ip link show laptop")).toContain("mtu 1200");
     await reachesWiki();

@@ -66,7 +66,7 @@ test("a viewer diagnoses everything and opens nothing, and an output names the s
     `bugreport --out ${company.at("bug")}`,
   ])
     await viewer.ok(line);
-  expect((await viewer.run("trace 10.2.0.7 10.1.0.5 tcp/443")).stderr).toContain("data plane of this host");
+  expect((await viewer.run("trace 10.2.0.7 10.1.0.5 tcp/443")).stderr).toContain("data plane of b did not answer");
   const writes = ["access allow --from all --to all", "services create --target-peer b --dest-cidr 10.2.0.0/24"];
   for (const line of [...writes, "peers invite", "credentials invite --name x --role admin"])
     expect((await viewer.run(line)).code).toBe(5);
