@@ -158,7 +158,7 @@ describeUnlessMissing(await missingForWorld(), "two agents with their data plane
     ];
     const noRoute = await trace(a, { ...client, destination: "10.232.0.9" });
     expect(noRoute).toEqual(
-      [...carried, /^destination failing: 10\.232\.0\.9 port 80 cannot be reached/].map(matching),
+      [...carried, /^destination failing: 10\.232\.0\.9 port 80 is reported as unreachable/].map(matching),
     );
 
     ip(`-n ${b.name} address add 10.232.0.1/24 dev lo`);
