@@ -91,7 +91,7 @@ async function busy(open: Open): Promise<Row[]> {
       ours: both[0].name,
       rival: both[1].name,
       of: ({ perSecond }) => perSecond,
-      target: { atLeast: 0.9, limit: 0.6 },
+      target: { atLeast: 0.9, limit: 0.75 },
     }),
   ];
 }
