@@ -64,7 +64,10 @@ export class OwnRecordUpdater {
     this.#options = options;
     this.#startedAtMs = options.clock.elapsedMs();
     const knowsOthers = owner.node.peers.list().some((peer) => peer.standing === "member");
-    this.#mayWriteAtMs = this.#startedAtMs + (knowsOthers ? INITIAL_SYNC_MS : 0);
+    // No neighbour has a later record of a host that has just joined, and its first record lacks the data plane.
+    const ageMs = options.clock.now() - Date.parse(owner.bodyOf(owner.identity.peerId)?.created_at ?? "");
+    const hasJustJoined = Math.abs(ageMs) < EVERY_MS;
+    this.#mayWriteAtMs = this.#startedAtMs + (knowsOthers && !hasJustJoined ? INITIAL_SYNC_MS : 0);
   }
 
   start(): void {
