@@ -206,7 +206,8 @@ function withLapse(hops: Hop[], state: DeviceState): Hop[] {
 function withState(hop: Hop, { code, text }: DeviceState, warning: string | undefined): Hop {
   if (hop.status === "failing") return hop;
   if (warning !== undefined) return { ...hop, status: "unknown", ...wordsOf(`${text}; but ${warning}`) };
-  const untested = "On the device itself, the tunnel must be up, and its own LAN must not contain the destination";
+  const untested =
+    "On the device itself, the tunnel must be up, and its own LAN must not contain the destination. If the gateway's address has changed since that handshake, turn the tunnel off and on";
   return {
     ...reworded(hop, (found) => `${text}; ${found}. ${untested}`),
     status: code === "unknown" ? "unknown" : hop.status,
