@@ -12,7 +12,7 @@ export {
   withDevices,
 } from "./access-check/verdicts.ts";
 export { jsonFromBody } from "./base/json-body.ts";
-export { Refusal } from "./base/refusal.ts";
+export { fieldRefusal, Refusal } from "./base/refusal.ts";
 export { type Conditions, checkConditions, etagOf } from "./changes/conditions.ts";
 export { gatewayFault, issuedFileOf, refuseIfEnrolled } from "./changes/devices.ts";
 export { effectsAt, stateOfPolicy, stepsOfPlan } from "./changes/effects.ts";

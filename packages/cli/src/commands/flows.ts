@@ -1,6 +1,5 @@
 import { isMissing, mergeFlows } from "@arctic/client/portable";
-import { readPortList, readSelector } from "@arctic/core/access";
-import { listReader, type Reader } from "@arctic/core/readers";
+import { readPortList } from "@arctic/core/access";
 import * as Flags from "@oclif/core/flags";
 import { sinceFlag, untilFlag } from "../flags/time-flag.ts";
 import { EXIT, usageFailure, valueFrom } from "../host/failure.ts";
@@ -8,8 +7,6 @@ import { ClusterCommand } from "../oclif/cluster-command.ts";
 import { integerFlag } from "../oclif/read-flags.ts";
 import { gatewaysToAsk, pollThrough } from "../traffic/gateways.ts";
 import { flowsText } from "../traffic/view.ts";
-
-const readSelectors: Reader<string[]> = (given) => listReader(readSelector)(String(given));
 
 export default class Flows extends ClusterCommand {
   static override summary = "Search the gateways' flow logs for connections.";
@@ -25,7 +22,8 @@ export default class Flows extends ClusterCommand {
   static override flags = {
     from: Flags.string({
       helpValue: "CLIENTS",
-      summary: "Addresses, CIDRs, devices, named servers, networks or groups of the clients, separated by commas.",
+      summary:
+        "Addresses, CIDRs, devices, people, named servers, networks or groups of the clients, separated by commas.",
     }),
     to: Flags.string({ helpValue: "SERVERS", summary: "The servers, in the same forms as --from." }),
     ports: Flags.string({
@@ -46,10 +44,8 @@ export default class Flows extends ClusterCommand {
     const { since, until, limit = 50, timeout = 15 } = flags;
     if (since !== undefined && until !== undefined && since > until)
       throw usageFailure(`--until ${until} is before --since ${since}.`);
-    const selectors = (name: "from" | "to") =>
-      flags[name] === undefined ? undefined : valueFrom(`--${name}`, flags[name], readSelectors).join();
     const ports = flags.ports === undefined ? undefined : valueFrom("--ports", flags.ports, readPortList)?.join();
-    const filter = { from: selectors("from"), to: selectors("to"), ports, since, until, limit };
+    const filter = { from: flags.from, to: flags.to, ports, since, until, limit };
 
     const { client } = await this.connect(flags);
     const poll = pollThrough(client, timeout * 1000, (gateway) => gateway.listFlows(filter));

@@ -27,3 +27,8 @@ export class Refusal extends Error {
     return JSON.parse(hideSecrets(JSON.stringify(body))) as ProblemBody;
   }
 }
+
+/** Returns the refusal of one field, such as `body.name`. A form shows it at that field. */
+export function fieldRefusal(path: string, message: string, code: ProblemCode = "INVALID_REQUEST"): Refusal {
+  return new Refusal(code, `${path}: ${message}`, { issues: [{ path, message }] });
+}

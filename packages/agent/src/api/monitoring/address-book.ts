@@ -6,9 +6,16 @@ import type { Machine } from "@arctic/client/schema";
 import { blockedDevicesOf } from "@arctic/controlplane";
 import { type Millis, type PeerId, versionAt } from "@arctic/core";
 import { type Access, contains, deviceVersionsIn, type Site } from "@arctic/core/access";
-import { type Cidr, formatAddress, type IpAddress, isInCidr, parseAnyAddress, parseCidr } from "@arctic/core/cidr";
+import {
+  type Cidr,
+  formatAddress,
+  formatCidr,
+  type IpAddress,
+  isInCidr,
+  parseAnyAddress,
+  parseCidr,
+} from "@arctic/core/cidr";
 import type { LocalPeer } from "../../peer/local-peer.ts";
-import type { HistoryStore } from "../../storage/history/history-store.ts";
 
 /** A device had this address from the time `since` on. */
 export interface DeviceAddress {
@@ -17,13 +24,23 @@ export interface DeviceAddress {
   readonly since: Millis;
   /** The name of the person who has enrolled the device. */
   readonly person?: string;
+  /** A device keeps its key when it is renamed. */
+  readonly public_key?: string;
+}
+
+/** A network or a server had these addresses until this time. `name` is its present name. */
+export interface FormerRange {
+  readonly name: string;
+  readonly cidr: Cidr;
+  readonly until: Millis;
 }
 
 /** The machines that an address, a CIDR or a name stands for. */
 export interface MachineSelection {
   /** The addresses to search for at this gateway. They may also cover other machines. */
   readonly addresses: readonly Cidr[];
-  includes(machine: Machine): boolean;
+  /** @param at the start of the machine's flow */
+  includes(machine: Machine, at: Millis): boolean;
 }
 
 /** A device's record is dated by the operator's clock, which may be ahead of this host's clock. */
@@ -35,24 +52,31 @@ export class AddressBook {
   readonly #mapped: readonly { readonly real: Cidr; readonly shared: Cidr }[];
   /** The oldest first. */
   readonly #deviceAddresses: readonly DeviceAddress[];
+  readonly #formerRanges: readonly FormerRange[];
   /** If servers share an address, the first server names it. */
   readonly #serverByAddress: ReadonlyMap<string, string>;
 
-  constructor(access: Access, self: PeerId, deviceAddresses: readonly DeviceAddress[]) {
+  constructor(
+    access: Access,
+    self: PeerId,
+    deviceAddresses: readonly DeviceAddress[],
+    formerRanges: readonly FormerRange[] = [],
+  ) {
     this.#access = access;
+    this.#formerRanges = formerRanges;
     this.#mapped = access.networks.flatMap((site) => {
       const real = site.peer_ids.includes(self) ? realAddressesOf(site) : undefined;
       return real === undefined ? [] : { real, shared: site.addresses };
     });
-    this.#deviceAddresses = deviceAddresses.toSorted((a, b) => a.since - b.since);
+    this.#deviceAddresses = underLatestNames(deviceAddresses.toSorted((a, b) => a.since - b.since));
     this.#serverByAddress = new Map(
       access.servers.toReversed().flatMap(({ name, addresses }) => addresses.map((address) => [address, name])),
     );
   }
 
   /**
-   * Returns the machine that the data plane saw under an address. A device is named as it was at that time, because its address may
-   * since have gone to another device.
+   * Returns the machine that the data plane saw under an address. It is the device that had the address at that time, under its
+   * latest name.
    * @param isLocal whether the machine is on this gateway's side of the flow
    */
   machineAt(seen: string, isLocal: boolean, at: Millis): Machine {
@@ -79,13 +103,35 @@ export class AddressBook {
       const includes = ({ address, local_address }: Machine) => isIn([cidr], address) || isIn([cidr], local_address);
       return { addresses: this.#withRealForms([cidr]), includes };
     }
-    const { addresses } = this.#access.select(selector);
-    const held = this.#deviceAddresses.flatMap(({ name, address }) =>
-      name === selector ? (parseCidr(`${address}/32`) ?? []) : [],
-    );
-    if (held.length > 0) return { addresses: [...addresses, ...held], includes: ({ device }) => device === selector };
-    if (addresses.length === 0) return undefined;
-    return { addresses: this.#withRealForms(addresses), includes: ({ address }) => isIn(addresses, address) };
+    const { addresses, networks, isServer, isGateway } = this.#access.select(selector);
+    const names = new Set([selector, ...(isServer || isGateway ? [] : networks.map(({ name }) => name))]);
+    const devices = this.#devicesWhere(({ name }) => names.has(name));
+    const former = this.#formerRanges.filter(({ name }) => names.has(name));
+    if (addresses.length + devices.addresses.length + former.length === 0) return undefined;
+    // A device's present address may have belonged to another device before.
+    const held = new Set(devices.addresses.map(formatCidr));
+    const lans = addresses.filter((one) => !held.has(formatCidr(one)));
+    return {
+      addresses: [...this.#withRealForms([...lans, ...former.map(({ cidr }) => cidr)]), ...devices.addresses],
+      includes: (machine, at) =>
+        devices.includes(machine, at) ||
+        isIn([...lans, ...former.flatMap(({ cidr, until }) => (at <= until ? cidr : []))], machine.address),
+    };
+  }
+
+  /** Takes a person's name in any letter case. Returns `undefined` if no device was enrolled under that name. */
+  selectPerson(name: string): MachineSelection | undefined {
+    const devices = this.#devicesWhere(({ person }) => person?.toLowerCase() === name.toLowerCase());
+    return devices.addresses.length === 0 ? undefined : devices;
+  }
+
+  #devicesWhere(isWanted: (holder: DeviceAddress) => boolean): MachineSelection {
+    const holders = this.#deviceAddresses.filter(isWanted);
+    const names = new Set(holders.map(({ name }) => name));
+    return {
+      addresses: [...new Set(holders.map(({ address }) => address))].flatMap((one) => parseCidr(`${one}/32`) ?? []),
+      includes: ({ device = "" }) => names.has(device),
+    };
   }
 
   #withRealForms(cidrs: readonly Cidr[]): Cidr[] {
@@ -112,11 +158,26 @@ export class AddressBook {
   }
 }
 
-/**
- * Builds the address book. It includes former devices for as long as peers keep replaced records.
- * @param formerEnrolments enrolled devices that may be gone. A gateway's records keep no trace of them.
- */
-export function addressBookOf(peer: LocalPeer, formerEnrolments: readonly DeviceAddress[] = []): AddressBook {
+/** A rename keeps a device's key, and a new key keeps its name and its address. Takes and returns the oldest first. */
+function underLatestNames(holders: readonly DeviceAddress[]): DeviceAddress[] {
+  const latestNames = new Map<string, string>();
+  const renamed = holders.toReversed().map((holder) => {
+    const marks = [holder.public_key ?? [], `${holder.name} ${holder.address}`].flat();
+    const name = marks.map((mark) => latestNames.get(mark)).find(Boolean) ?? holder.name;
+    for (const mark of marks) latestNames.set(mark, name);
+    return { ...holder, name };
+  });
+  return renamed.toReversed();
+}
+
+/** The earlier addresses that the history knows. */
+export interface PastAddresses {
+  readonly devices: readonly DeviceAddress[];
+  readonly ranges: readonly FormerRange[];
+}
+
+/** Builds the address book. Without `past`, it includes former devices for as long as peers keep replaced records. */
+export function addressBookOf(peer: LocalPeer, past: PastAddresses = { devices: [], ranges: [] }): AddressBook {
   const { node, policy, identity } = peer;
   // An enrolled device that is in conflict does not have its address.
   const inForce = policy.allDevices.filter(({ name }) => policy.access.conflictFacts(name) === undefined);
@@ -126,26 +187,14 @@ export function addressBookOf(peer: LocalPeer, formerEnrolments: readonly Device
   const deviceAddresses = node.registry.live("policy").flatMap((record) =>
     deviceVersionsIn([record])
       .filter(() => node.cluster.clients.deciderOf(record, "access.write") !== undefined)
-      .map(({ name, address }) => ({ name, address, since: versionAt(record.version) })),
+      .map(({ name, address, public_key }) => ({ name, address, public_key, since: versionAt(record.version) })),
   );
-  return new AddressBook(policy.access, identity.peerId, [...formerEnrolments, ...enrolled, ...deviceAddresses]);
-}
-
-const MAX_FORMER_ENROLMENTS = 5_000;
-
-/** Returns the latest enrolments in the history, or none if the history cannot be read. */
-export function enrolmentsIn(history: HistoryStore): DeviceAddress[] {
-  try {
-    return history
-      .read(["enrolment"], undefined, MAX_FORMER_ENROLMENTS)
-      .flatMap(({ change: { name, at, after } }) =>
-        after === undefined
-          ? []
-          : { name, address: String(after.address), person: String(after.person), since: Date.parse(at) },
-      );
-  } catch {
-    return [];
-  }
+  return new AddressBook(
+    policy.access,
+    identity.peerId,
+    [...past.devices, ...enrolled, ...deviceAddresses],
+    past.ranges,
+  );
 }
 
 /** Returns `undefined` unless the network is mapped. */

@@ -1,6 +1,6 @@
 /** Answers `arctic flows` for this gateway. The data plane searches its log, and the agent translates names and addresses. */
-import type { FlowFilter, FlowLog, LoggedFlow } from "@arctic/client/schema";
-import { Refusal } from "@arctic/controlplane/agent";
+import type { FlowFilter, FlowLog, LoggedFlow, Machine } from "@arctic/client/schema";
+import { fieldRefusal, parseHostPort, type Refusal } from "@arctic/controlplane/agent";
 import { rfc3339FromMs } from "@arctic/core";
 import { ICMPV6, isWholeProtocol, PROTOCOLS, parsePorts, readPortList, readSelector } from "@arctic/core/access";
 import { formatCidr } from "@arctic/core/cidr";
@@ -10,15 +10,17 @@ import type { FlowQuery, FlowRecord, FlowSearch } from "@arctic/dataplane";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { type Handlers, reply } from "../resources/context.ts";
 import { askDataplane } from "../resources/report.ts";
-import { type AddressBook, addressBookOf, enrolmentsIn, type MachineSelection } from "./address-book.ts";
+import { type AddressBook, addressBookOf, type MachineSelection } from "./address-book.ts";
 import { hasLocalClient, hasLocalServer, portText } from "./meter.ts";
+import { pastAddressesIn } from "./past-addresses.ts";
 
 /** The longest list that the data plane accepts. */
 const MOST_ITEMS = 256;
+const MOST_FLOWS = 1_000;
 
 export const flowHandlers: Pick<Handlers, "listFlows"> = {
   listFlows: async ({ context, peer, query }) => {
-    const book = addressBookOf(peer(), enrolmentsIn(context.history));
+    const book = addressBookOf(peer(), pastAddressesIn(context.history));
     const clients = selectionOf(peer(), book, "from", query.from);
     const servers = selectionOf(peer(), book, "to", query.to);
     const request: FlowQuery = {
@@ -28,17 +30,44 @@ export const flowHandlers: Pick<Handlers, "listFlows"> = {
       ...periodOf(query),
       limit: query.limit ?? 50,
     };
-    const search = await askDataplane({ context }, (dataplane) => dataplane.flows(request));
-    const flows = search.flows
-      .map((record) => flowOf(book, record))
-      .filter(({ client }) => clients?.includes(client) ?? true)
-      .filter(({ server, dialled }) => {
-        if (servers === undefined || servers.includes(server)) return true;
-        return dialled !== undefined && servers.includes({ address: dialled });
-      });
-    return reply({ flows, has_more: search.has_more, log: logOf(search) });
+    const isBetweenGateways = gatewayDialsOf(peer());
+    const isWanted = (flow: LoggedFlow): boolean => {
+      const { client, server, dialled = server.address } = flow;
+      const at = Date.parse(flow.started_at);
+      const isToServer =
+        servers === undefined || servers.includes(server, at) || servers.includes({ address: dialled }, at);
+      return isToServer && (clients?.includes(client, at) ?? true) && !isBetweenGateways(flow);
+    };
+    const find = async (limit: number) => {
+      const search = await askDataplane({ context }, (dataplane) => dataplane.flows({ ...request, limit }));
+      const flows = search.flows.map((record) => flowOf(book, record)).filter(isWanted);
+      const has_more = search.has_more || flows.length > request.limit;
+      return { flows: flows.slice(0, request.limit), has_more, log: logOf(search) };
+    };
+    const first = await find(request.limit);
+    // The flows that the agent drops have used up a part of the limit.
+    return reply(first.has_more && first.flows.length < request.limit ? await find(MOST_FLOWS) : first);
   },
 };
+
+/**
+ * Recognises a gateway's attempts to reach another gateway's agent or data plane at its LAN address. They pass through
+ * the cluster like users' flows.
+ */
+function gatewayDialsOf(peer: LocalPeer): (flow: LoggedFlow) => boolean {
+  const { hosts } = peer.policy.access;
+  const gateways = new Set(hosts.flatMap(({ addresses }) => addresses));
+  const listeners = new Set(
+    hosts.flatMap(({ peer_id, addresses }) => {
+      const { pegasus, tunnel, addresses: announced = [] } = peer.bodyOf(peer_id) ?? {};
+      const tcpPorts = [pegasus?.port, ...announced.map((address) => parseHostPort(address)?.port)];
+      const ports = [...tcpPorts.map((port) => `tcp/${port}`), `udp/${tunnel?.port}`];
+      return addresses.flatMap((address) => ports.map((port) => `${address} ${port}`));
+    }),
+  );
+  const realOf = ({ address, local_address = address }: Machine): string => local_address;
+  return ({ client, server, port }) => gateways.has(realOf(client)) && listeners.has(`${realOf(server)} ${port}`);
+}
 
 function selectionOf(
   peer: LocalPeer,
@@ -47,17 +76,22 @@ function selectionOf(
   text: string | undefined,
 ): MachineSelection | undefined {
   if (text === undefined) return undefined;
-  const read = listReader(readSelector)(text);
-  if (!read.ok) throw invalid(field, `${text} ${read.problem}`);
-  if (read.value.length === 0) throw invalid(field, "the list is empty: specify an address, a network or a device");
-  const selections = read.value.map((selector) => {
-    const selection = book.select(selector) ?? book.select(withoutClusterDomain(selector, peer.policy.clusterDomain));
-    if (selection !== undefined) return selection;
-    throw invalid(field, `${selector} is not a network, a group, a device or a named server: see arctic status`);
-  });
+  const selectedBy = (item: string): MachineSelection[] => {
+    const read = listReader(readSelector)(item);
+    if (!read.ok) throw invalid(field, `${item} is not a person who has enrolled a device, and ${read.problem}`);
+    return read.value.map((selector) => {
+      const selection = book.select(selector) ?? book.select(withoutClusterDomain(selector, peer.policy.clusterDomain));
+      if (selection !== undefined) return selection;
+      throw invalid(field, `${selector} is not a network, a group, a device or a named server: see arctic status`);
+    });
+  };
+  // A person's name may contain a comma.
+  const items = book.selectPerson(text.trim()) ? [text] : text.split(",");
+  const selections = items.flatMap((item) => book.selectPerson(item.trim()) ?? selectedBy(item));
+  if (selections.length === 0) throw invalid(field, "the list is empty: specify an address, a network or a device");
   return {
     addresses: selections.flatMap(({ addresses }) => addresses),
-    includes: (machine) => selections.some((selection) => selection.includes(machine)),
+    includes: (machine, at) => selections.some((selection) => selection.includes(machine, at)),
   };
 }
 
@@ -91,8 +125,7 @@ function periodOf({ since, until }: FlowFilter): Pick<FlowQuery, "since" | "unti
 }
 
 function invalid(field: string, message: string): Refusal {
-  const path = `query.${field}`;
-  return new Refusal("INVALID_REQUEST", `${path}: ${message}`, { issues: [{ path, message }] });
+  return fieldRefusal(`query.${field}`, message);
 }
 
 function flowOf(book: AddressBook, record: FlowRecord): LoggedFlow {

@@ -1,6 +1,6 @@
 import type { PeerId } from "@arctic/core";
 import { Access, type Network, networksOfDevice } from "@arctic/core/access";
-import { formatCidr } from "@arctic/core/cidr";
+import { type Cidr, formatCidr, parseCidr } from "@arctic/core/cidr";
 import { expect, it } from "vitest";
 import { AddressBook } from "../../../src/api/monitoring/address-book.ts";
 
@@ -35,7 +35,7 @@ it("tells a machine of this site from one that has the same address at another s
   const remote = book.machineAt("192.168.1.5", false, 0);
   expect(own).toEqual({ address: "10.77.1.5", local_address: "192.168.1.5", network: "here" });
   expect(remote).toEqual({ address: "192.168.1.5", network: "there" });
-  const matches = (selector: string) => [own, remote].map((machine) => book.select(selector)?.includes(machine));
+  const matches = (selector: string) => [own, remote].map((machine) => book.select(selector)?.includes(machine, 0));
   expect(["here", "there", "10.77.1.5/32", "192.168.1.5/32"].map(matches)).toEqual([
     [true, false],
     [false, true],
@@ -55,8 +55,8 @@ it("names the device that had an address at the time", () => {
   const machines = [0, 2 * HOUR, 6 * HOUR].map((at) => book.machineAt("10.213.0.1", true, at));
   expect(machines.map(({ device }) => device)).toEqual([undefined, "lost", "new"]);
   expect(machines.map(({ person }) => person)).toEqual([undefined, "Anna", undefined]);
-  expect(machines.map((machine) => book.select("lost")?.includes(machine))).toEqual([false, true, false]);
-  expect(book.select("new")?.includes(book.machineAt("10.9.0.7", true, 6 * HOUR))).toBe(true);
+  expect(machines.map((machine) => book.select("lost")?.includes(machine, 0))).toEqual([false, true, false]);
+  expect(book.select("new")?.includes(book.machineAt("10.9.0.7", true, 6 * HOUR), 0)).toBe(true);
 });
 
 it("takes only public addresses for the internet", () => {
@@ -67,6 +67,31 @@ it("takes only public addresses for the internet", () => {
 it("names a server at its own site, and not the machine with the same address at another site", () => {
   const machines = [true, false].map((isLocal) => book.machineAt("192.168.1.10", isLocal, 0));
   expect(machines.map(({ name }) => name)).toEqual(["wiki", undefined]);
-  expect(machines.map((machine) => book.select("wiki")?.includes(machine))).toEqual([true, false]);
+  expect(machines.map((machine) => book.select("wiki")?.includes(machine, 0))).toEqual([true, false]);
   expect(book.select("wiki")?.addresses.map(formatCidr)).toEqual(["10.77.1.10/32", "192.168.1.10/32"]);
+});
+
+it("finds a device's flows from before a rename and a new key, and a person's flows", () => {
+  const renamed = new AddressBook(access, SELF, [
+    { name: "first", address: "10.213.0.1", public_key: "old", since: HOUR },
+    { name: "second", address: "10.213.0.1", public_key: "old", since: 2 * HOUR },
+    { name: "second", address: "10.213.0.1", public_key: "new", since: 3 * HOUR },
+    { name: "new", address: "10.213.0.1", public_key: "new", since: 4 * HOUR },
+  ]);
+  expect(renamed.select("new")?.includes(renamed.machineAt("10.213.0.1", true, HOUR), HOUR)).toBe(true);
+  const ofAnna = (at: number) => book.selectPerson("ANNA")?.includes(book.machineAt("10.213.0.1", true, at), at);
+  expect([2 * HOUR, 6 * HOUR].map(ofAnna)).toEqual([true, false]);
+});
+
+it("finds a server's flows at its former address, until it has moved", () => {
+  const moved = new AddressBook(
+    access,
+    SELF,
+    [],
+    [{ name: "wiki", cidr: parseCidr("10.77.1.9/32") as Cidr, until: HOUR }],
+  );
+  expect([0, 2 * HOUR].map((at) => moved.select("wiki")?.includes({ address: "10.77.1.9" }, at))).toEqual([
+    true,
+    false,
+  ]);
 });
