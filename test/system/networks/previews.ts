@@ -128,7 +128,7 @@ function wrongClaimAbout(
 }
 
 function isAbout(line: string, probe: Probe, from: Lan, targets: readonly string[], lan: Lan | undefined): boolean {
-  const [head = "", ...exceptions] = line.split(", but not ");
+  const [head = "", ...exceptions] = line.split(/, but not |; open already: (?=\S+ →)/);
   const [, client, clients, server = "", servers, ports = ""] = LINE.exec(head) ?? [];
   const matches = (sources: string | undefined, destinations: string | undefined, list: string): boolean =>
     hasAddress(sources, probe.source ?? "", from) &&
@@ -155,7 +155,7 @@ function hasAddress(cidrs: string | undefined, address: string, lan: Lan | undef
 }
 
 function hasPort(text: string, probe: Probe): boolean {
-  const [, excepted] = /^all ports(?: except (.+))?$/.exec(text) ?? [];
+  const [, excepted] = /^all ports(?:(?: except|; open already:) (.+))?$/.exec(text) ?? [];
   if (text.startsWith("all ports")) return excepted === undefined || !hasPort(excepted, probe);
   return text.split(",").some((item) => {
     const [protocol, first = "0", last = item.includes("/") ? first : "65535"] = item.split(/[/-]/);

@@ -21,7 +21,8 @@ import type { Site } from "./sites.ts";
 export interface AccessDifference {
   /**
    * Such as `lyon (10.2.0.0/24) → hq (10.1.0.0/24): tcp/443`. If a part of that traffic does not change, the line goes on
-   * with `, but not 10.2.0.8/29 → 10.1.0.0/24: tcp/443`. An end may be `hq (10.1.0.0/24 except 10.1.0.7/32)`.
+   * with `; open already: 10.2.0.8/29 → 10.1.0.0/24: tcp/443`, or in `closes` with `, but not`. An end may be
+   * `hq (10.1.0.0/24 except 10.1.0.7/32)`.
    */
   readonly opens: readonly string[];
   readonly closes: readonly string[];
@@ -47,7 +48,7 @@ export function accessDifference(
     opens: [
       ...newlyUnfiltered(before, after),
       ...beyond(wasCaptured, isCaptured, limit),
-      ...beyond(is, was, limit),
+      ...beyond(is, was, limit, OPEN_ALREADY),
     ].slice(0, limit),
     closes: [
       ...newlyUnfiltered(after, before),
@@ -104,8 +105,14 @@ const MAX_EXCEPTIONS = 4;
 /** A list is cut unjoined if it has this many times more lines than its limit. An exception splits an end into many. */
 const MOST_JOINED = 10;
 
+/** The words before the ports, and before the pairs of addresses, that a line leaves out. */
+type Wording = Readonly<Record<"ports" | "pairs", string>>;
+const LEFT_OUT: Wording = { ports: " except ", pairs: ", but not " };
+/** After "opens", the usual words would read as if that traffic were blocked. */
+const OPEN_ALREADY: Wording = { ports: "; open already: ", pairs: "; open already: " };
+
 /** Returns display lines for the traffic that `grants` allow and `others` do not. */
-function beyond(grants: readonly Grant[], others: readonly Grant[], limit: number): string[] {
+function beyond(grants: readonly Grant[], others: readonly Grant[], limit: number, wording = LEFT_OUT): string[] {
   const clientOf = standingLookup("from", grants, others);
   const serverOf = standingLookup("to", grants, others);
   const otherById = new Map(others.map((grant) => [grant.id, grant]));
@@ -115,7 +122,7 @@ function beyond(grants: readonly Grant[], others: readonly Grant[], limit: numbe
       if (lineByEnds.size >= limit * MOST_JOINED) return [...lineByEnds.values()].slice(0, limit).map(lineText);
       const line = { from: shown(client.end), to: shown(server.end) };
       const ends = `${line.from.text} → ${line.to.text}`;
-      const ports = lineByEnds.has(ends) ? "" : changeText(client, server);
+      const ports = lineByEnds.has(ends) ? "" : changeText(client, server, wording);
       if (ports !== "") lineByEnds.set(ends, { ...line, ports });
     }
   return joined("from", joined("to", [...lineByEnds.values()])).map(lineText);
@@ -225,7 +232,7 @@ function grantsByPlace(side: Side, grants: readonly Grant[]): Map<string, Grant[
 }
 
 /** Returns the ports that only the ends' own state allows between them, or an empty text if there are none. */
-function changeText(client: Standing, server: Standing): string {
+function changeText(client: Standing, server: Standing, wording = LEFT_OUT): string {
   if (!isCarried(client.end.network, server.end.network)) return "";
   const ports = joinPorts([...client.own].filter((grant) => server.own.has(grant)).map((grant) => grant.ports));
   const shared = [...client.others].flatMap(([grant, from]) => {
@@ -234,7 +241,7 @@ function changeText(client: Standing, server: Standing): string {
     return to !== undefined && isAllowed ? [{ from, to, ports: grant.ports, isWhole: from.isWhole && to.isWhole }] : [];
   });
   const kept = joinPorts(shared.filter(({ isWhole }) => isWhole).map((one) => one.ports));
-  const text = portsBeyond(ports, kept);
+  const text = portsBeyond(ports, kept, wording);
   if (text === "") return "";
   const exceptions = shared.flatMap(({ from, to, ports: allowed, isWhole }) => {
     const unchanged = isWhole ? "" : portsBeyond(commonPorts(ports, allowed), kept);
@@ -242,7 +249,7 @@ function changeText(client: Standing, server: Standing): string {
   });
   const distinct = [...new Set(exceptions)];
   const more = distinct.length > MAX_EXCEPTIONS ? [`${distinct.length - MAX_EXCEPTIONS} more parts`] : [];
-  return [text, ...distinct.slice(0, MAX_EXCEPTIONS), ...more].join(", but not ");
+  return [text, ...distinct.slice(0, MAX_EXCEPTIONS), ...more].join(wording.pairs);
 }
 
 const endText = ({ name, network, cidr }: End): string =>
@@ -253,10 +260,10 @@ function partText(end: End, { ends, isWhole }: Contact): string {
   return parts.map(formatCidr).join();
 }
 
-function portsBeyond(ports: Match["ports"], others: Match["ports"]): string {
+function portsBeyond(ports: Match["ports"], others: Match["ports"], wording = LEFT_OUT): string {
   if (others === undefined) return "";
   if (ports === undefined)
-    return others.length === 0 ? "all ports" : `all ports except ${others.map(formatPorts).join(",")}`;
+    return others.length === 0 ? "all ports" : `all ports${wording.ports}${others.map(formatPorts).join(",")}`;
   const left = others.reduce((ranges, other) => ranges.flatMap((range) => rangeWithout(range, other)), ports);
   return left.map(formatPorts).join(",");
 }
