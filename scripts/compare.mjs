@@ -11,10 +11,11 @@ import { withTestFolder } from "./support/test-folder.mjs";
  * compares Arctic's reports with seeded faults. With `sockets`, it compares how connections open and end. With
  * `imports`, it compares imported WireGuard servers with their originals. With `layouts`, it checks that every machine
  * of the sites that people have is served alike. With `names`, it compares a site's DNS answers with those before Arctic.
+ * With `pages`, it compares dashboard pages that stay open with fresh loads.
  */
 await main(async () => {
   const words = process.argv.slice(2);
-  const folder = ["failures", "imports", "layouts", "names", "reports", "sockets"].includes(words[0])
+  const folder = ["failures", "imports", "layouts", "names", "pages", "reports", "sockets"].includes(words[0])
     ? words.shift()
     : "gateway";
   await setup({ debian: process.getuid?.() === 0 ? packagesOf(folder, words) : [] });
@@ -25,6 +26,7 @@ await main(async () => {
 });
 
 function packagesOf(folder, words) {
+  if (folder === "pages") return ["chromium"];
   if (folder === "reports") return [...gatewayPackages, "chromium"];
   if (folder === "sockets") return [...trafficPackages, "python3"];
   if (folder !== "failures") return gatewayPackages;

@@ -83,7 +83,7 @@ export const SYSTEM_TIER: readonly string[] = [
   "examples/monitoring/*.test.ts",
   "examples/{react,registry}/*.test.ts",
   "test/browser/{devices,input,own-changes,tabs,team-tabs,traffic}.test.ts",
-  "test/browser/{company,late-responses,link-history,names,people}.test.ts",
+  "test/browser/{company,forms,link-history,names,people,stale-pages}.test.ts",
   "packages/agent/test/integration/{clock-skew,faults,kills,process,restore}.test.ts",
   "packages/agent/test/integration/trust/{authority,change-sets,conflicts,gateways,peer-removal,stolen-key}.test.ts",
   "packages/agent/test/integration/api/{history,relay}.test.ts",
@@ -109,7 +109,7 @@ export const SYSTEM_TIER: readonly string[] = [
 export const SLOW_FILES: readonly string[] = [
   "packages/agent/test/integration/sign-in/gateway.test.ts",
   "packages/team/test/integration/team.test.ts",
-  "test/browser/dashboard.test.ts",
+  "test/browser/{dashboard,stale-pages}.test.ts",
   "test/revocation/revocation.test.ts",
   "test/system/{quickstart,gateway/gateway,failures/failures,reports/{reports,advice},networks/networks}.test.ts",
   "test/system/manual/{manual,beside-routers,through-branch,headquarters,active-directory}.test.ts",

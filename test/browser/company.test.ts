@@ -119,9 +119,10 @@ describeInBrowser("the dashboard of a company", () => {
 
   it("adds a device with its own key and address", async () => {
     const { public_key } = createDeviceKeys();
-    const typed = { Name: "router", public_key: wireguardKeyText(public_key), address: "10.99.0.7", mtu: "1400" };
+    const typed = { Name: "router", "Public key": wireguardKeyText(public_key), Address: "10.99.0.7", MTU: "1400" };
     await open("#/devices/new", "Add a device");
     for (const [name, value] of Object.entries(typed)) await field(name).fill(value);
+    await press("Review");
     await press("Add");
     await page.getByText("Only the device has its private key").waitFor();
     const { peer_id } = office.cluster.at(0).made;
@@ -131,8 +132,9 @@ describeInBrowser("the dashboard of a company", () => {
   it("changes another peer's settings", async () => {
     const { peer_id } = office.cluster.at(1).made;
     await open(`#/peers/${peer_id}/edit`, "Edit the peer peer-1");
-    await field("description").fill("rack 4");
-    await field("is_relay").check();
+    await field("Description").fill("rack 4");
+    await field("Relay").check();
+    await press("Review");
     await press("Save");
     await page.getByText("rack 4").waitFor();
     const changed = { name: "peer-1", is_relay: true, api_access: "full" };
@@ -148,6 +150,7 @@ describeInBrowser("the dashboard of a company", () => {
     const dialog = page.getByRole("dialog");
     await dialog.getByText("Deletes 1 rule, 1 device and 1 network.").waitFor();
     expect(await dialog.getByRole("listitem").first().textContent()).toMatch(/^Undoes \d changes/);
+    await dialog.getByText("this revokes the key of router").waitFor();
     await dialog.getByRole("region", { name: "Steps" }).getByText("delete device router").waitFor();
     expect(await violationsOn(page)).toEqual([]);
     await page.keyboard.press("Escape");
@@ -158,10 +161,11 @@ describeInBrowser("the dashboard of a company", () => {
     page.on("request", (request) => bodies.push(request.postData() ?? ""));
     await open("#/peers/invite-many", "Invite several hosts");
     await field("Expires").fill("soon");
-    await press("Create a ticket");
-    await page.getByRole("alert").getByText('Expires: "soon"').waitFor();
+    await press("Review");
+    await page.locator(".wrong", { hasText: "Expires" }).getByText('"soon"').waitFor();
     await field("Expires").fill("2d");
-    await field("uses").fill("3");
+    await field("Number of hosts").fill("3");
+    await press("Review");
     await press("Create a ticket");
     const ticket = readSharedTicket(String(await page.locator("pre.ticket").textContent()));
     if (typeof ticket === "string") throw new Error(`the ticket is ${ticket}`);
@@ -174,7 +178,8 @@ describeInBrowser("the dashboard of a company", () => {
     const { agent, made } = office.cluster.at(1);
     await client.updatePeer(made.peer_id, { is_relay: true, addresses: ["hq.invalid:8080", agent.address()] });
     await open("#/peers/invite", "Invite a host");
-    await expect.poll(() => page.locator("form li.warning").textContent()).toContain("use the dashboard of peer-1");
+    await press("Review");
+    await expect.poll(() => page.locator(".lines").textContent()).toContain("use the dashboard of peer-1");
   });
 
   it("renames a device with its rules", async () => {
@@ -219,6 +224,7 @@ describeInBrowser("the dashboard of a company", () => {
         ["#/access", "Access", ".matrix"],
         ["#/access/rule", "New rule"],
         ["#/access/network", "New network"],
+        ["#/access/show/hq", "hq"],
         ["#/devices", "Devices", "td .state"],
         ["#/devices/new", "Add a device"],
         ["#/devices/show/laptop-1", "laptop-1"],

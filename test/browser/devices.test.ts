@@ -19,6 +19,10 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
   const pageErrors: string[] = [];
 
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+  const reviewAnd = async (verb: string) => {
+    await press("Review");
+    await press(verb);
+  };
   const follow = (name: string) => page.getByRole("link", { name, exact: true }).first().click();
   const row = (name: string) => page.getByRole("row", { name: new RegExp(`^${name} `) });
   const device = (name: string): Promise<Device> => client.getDevice(name);
@@ -58,7 +62,7 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
     await page.getByLabel("Name").fill("phone-of-a-long-name");
     await page.getByLabel("Gateway").selectOption({ label: "peer-0" });
     await page.getByLabel("Groups").fill("phones");
-    await press("Add");
+    await reviewAnd("Add");
     const file = await download();
     const added = await device("phone-of-a-long-name");
     expect([file.name, publicKeyIn(file.text)]).toEqual(["phone-of-a-long.conf", added.public_key]);
@@ -66,7 +70,7 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
     expect(added.file_status).toMatchObject({ state: "current", warnings: [{ code: "endpoint_private" }] });
     const card = page.locator(".card", { hasText: "WireGuard file for" });
     await card.getByText(added.file_status?.warnings[0]?.message ?? "").waitFor();
-    await follow("Done");
+    await press("Done");
   });
 
   it("shows that a device has never connected, and then its last handshake", async () => {
@@ -80,11 +84,11 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
   it("edits the defaults, marks the file that they outdate, and clears the mark with a download", async () => {
     await follow("Defaults");
     await page.getByLabel("DNS servers").fill("10.1.0.53, nonsense");
-    await press("Save");
+    await press("Review");
     await page.locator(".wrong", { hasText: "DNS servers" }).waitFor();
     await page.getByLabel("DNS servers").fill("10.1.0.53");
     await page.getByLabel("MTU").fill("1380");
-    await press("Save");
+    await reviewAnd("Save");
     await row("phone-of-a-long-name").getByText("outdated").waitFor();
     expect(await client.getDeviceDefaults()).toMatchObject({ dns: ["10.1.0.53"], mtu: 1380 });
     await follow("phone-of-a-long-name");
@@ -99,11 +103,11 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
     const before = await device("phone-of-a-long-name");
     await follow("Edit");
     await page.getByLabel("Expires").fill("2001-01-01T09:00");
-    await press("Save");
+    await press("Review");
     await page.getByText("this time has passed").waitFor();
     await page.getByLabel("Expires").fill("2099-01-01T09:00");
     await page.getByLabel("DNS servers").fill("none");
-    await press("Save");
+    await reviewAnd("Save");
     await page.getByRole("heading", { name: "State" }).waitFor();
     const { address, public_key, groups, peer_id } = before;
     const after = await device("phone-of-a-long-name");
@@ -113,12 +117,12 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
 
   it("does not overwrite a colleague's change", async () => {
     await follow("Edit");
-    await page.getByLabel("Groups").waitFor();
+    await page.getByLabel("Description").fill("mine");
     await office.founder.ok("devices update phone-of-a-long-name --group phones,sales");
     await office.cluster.settle();
-    await press("Save");
-    await page.getByText("has changed since it was read").waitFor();
-    await follow("Cancel");
+    await page.getByRole("row", { name: "Groups phones phones, sales" }).waitFor();
+    await reviewAnd("Save");
+    await page.getByText("mine").waitFor();
     await page.getByText("phones, sales").waitFor();
   });
 
@@ -194,7 +198,7 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
   it("checks and traces by the name of a device", async () => {
     await page.getByLabel("Client").fill("laptop-7");
     await page.getByLabel("Server").fill("gone");
-    await page.getByLabel("Protocol and port").fill("icmp");
+    await page.getByLabel("Port").fill("icmp");
     await press("Check");
     await page.getByText("not allowed: gone expired at").waitFor();
     office.dataplane.trace = { hops: [{ name: "entry", status: "ok", text: "works" }] };
@@ -236,7 +240,7 @@ describeInBrowser("the dashboard's devices, on a peer that is not their gateway"
 
   it("says that a gateway cannot be asked", async () => {
     await office.agent.agent.stop();
-    await page.getByText("because its gateway peer-0 is down. This also affects 49 other devices.").waitFor();
+    await page.getByText("50 devices: the gateway peer-0 cannot be asked").waitFor();
     await row("laptop-1").getByText("unknown").waitFor();
     expect(pageErrors).toEqual([]);
   });

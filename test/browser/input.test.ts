@@ -101,7 +101,7 @@ describeInBrowser("input as people type it", () => {
       await input.fill(text);
       const refusal = page.locator("form").getByRole("alert");
       const save = page.getByRole("button", { name: "Save", exact: true });
-      if (isRule) await page.getByRole("button", { name: "Review" }).click();
+      await page.getByRole("button", { name: "Review" }).click();
       await save.or(refusal).first().waitFor();
       if (await save.isVisible()) await save.click();
       await expect.poll(async () => (await refusal.isVisible()) || (await input.isHidden())).toBe(true);

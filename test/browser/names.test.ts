@@ -63,7 +63,7 @@ describeInBrowser("the dashboard's names", () => {
     await see(/Opens hq .* → lab \(10\.2\.0\.10\/32\)/);
     await press("Save");
     await see("tcp/443 to wiki");
-    for (const [name, value] of Object.entries({ source: "10.1.0.7", destination: "wiki", port: "https" }))
+    for (const [name, value] of Object.entries({ Client: "10.1.0.7", Server: "wiki", Port: "https" }))
       await field(name).fill(value);
     await press("Check");
     await expect.poll(() => page.locator(".verdict").textContent(), { timeout: 60_000 }).not.toBe("");
@@ -84,8 +84,8 @@ describeInBrowser("the dashboard's names", () => {
     office.dataplane.trace = { hops: [{ name: "destination", status: "ok", text: "works" }] };
     office.dataplane.lookup = () => ({ status: "NOERROR", addresses: ["10.2.0.11"], elapsed_ms: 1 });
     await follow("Trace");
-    await field("source").fill("peer-0.arctic.internal");
-    await field("destination").fill("wiki");
+    await field("Client").fill("peer-0.arctic.internal");
+    await field("Server").fill("wiki");
     await press("Trace");
     await row("lookup").waitFor();
     await see("10.1.0.1 → 10.2.0.11, via peer-0");
@@ -117,6 +117,11 @@ describeInBrowser("the dashboard's names", () => {
     await see("the names under arctic.internal stop resolving");
     await press("Save");
     await row("peer-0.vpn.internal").waitFor();
+    await follow("History");
+    await page.getByRole("button", { name: "Roll back" }).first().click();
+    await see("The cluster domain becomes arctic.internal.");
+    await press("Cancel");
+    await follow("Names");
   });
 
   it("limits a long list, and finds the other names", async () => {

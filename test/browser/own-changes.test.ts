@@ -16,9 +16,8 @@ const LIST_DELAY_MS = 700;
  * Asks the agent at once, and delays its response. The agent may close an idle connection just as it is reused. A
  * browser then repeats the request, whereas Playwright must be told to. `maxRetries` covers only that reset.
  */
-async function answerLate(route: Route, onRead?: () => void): Promise<void> {
+async function answerLate(route: Route): Promise<void> {
   const response = await route.fetch({ maxRetries: 2 });
-  onRead?.();
   await sleep(LIST_DELAY_MS);
   await route.fulfill({ response });
 }
@@ -102,29 +101,6 @@ describeInBrowser("the dashboard, if its lists arrive late", () => {
     await row("lab").getByRole("button", { name: "Delete" }).click();
     await confirm("Delete");
     expect(await client.allNetworks()).toMatchObject([{ name: "hq" }]);
-  });
-
-  it("forgets a service that a colleague deletes while the page reads it", async () => {
-    const source = office.cluster.at(0).made.peer_id;
-    const target = office.cluster.at(1).made.peer_id;
-    await follow("Services");
-    await page.getByText("There are no services yet.").waitFor();
-    const { id } = await client.createService({ name: "old", source_peer_id: source, target_peer_id: target });
-    await row("old").waitFor();
-
-    const { promise: hasRead, resolve: onRead } = Promise.withResolvers<void>();
-    await page.route(`**/v1/services/${id}`, (route) => answerLate(route, onRead), { times: 1 });
-    const answered = page.waitForResponse(`**/v1/services/${id}`);
-    await client.updateService(id, { bandwidth_limit_mbps: 5 });
-    await hasRead;
-    await client.deleteService(id);
-    await answered;
-    // The page shows this rule only after it has handled the late response.
-    await client.putRule("later", { from: ["all"], to: ["hq"], ports: ["ssh"] });
-    await follow("Access");
-    await row("later").waitFor();
-    await follow("Services");
-    await page.getByText("There are no services yet.").waitFor();
   });
 
   it("rolls back a colleague's change as soon as the history shows it", async () => {

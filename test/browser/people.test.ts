@@ -73,7 +73,14 @@ describeInBrowser("the dashboard's people", () => {
     await row("<b>Carla</b>")
       .getByText(/blocked.*: has left/)
       .waitFor();
-    await page.getByRole("button", { name: "Unblock" }).click();
+    await row("Anna Berg").getByRole("button", { name: "Block" }).click();
+    const { id = "" } = (await office.client.allPeople()).find(({ name }) => name === "Anna Berg") ?? {};
+    await office.client.applyChanges([{ type: "block", name: id, value: {} }]);
+    await page.locator("tr", { hasText: "Anna Berg" }).getByText("blocked").waitFor();
+    expect(await page.getByRole("dialog").getByRole("button").allTextContents()).toEqual(["Cancel", "Block"]);
+    await confirm("Cancel");
+    await office.client.applyChanges([{ type: "block", name: id, value: null }]);
+    await row("<b>Carla</b>").getByRole("button", { name: "Unblock" }).click();
     await confirm("Unblock");
     await expect.poll(async () => (await office.client.allPeople()).some(({ block }) => block)).toBe(false);
   });

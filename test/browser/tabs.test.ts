@@ -29,7 +29,6 @@ describeInBrowser("ten tabs of the dashboard in one browser", () => {
     renames += 1;
     return (await client.updatePeer(made.peer_id, { name: `site-${renames}` })).name;
   };
-  /** A tab reads the list of peers only after an event, so a new name proves that events arrive. */
   const expectLive = async (pages: readonly Page[]) => {
     const name = await rename();
     for (const page of pages) await page.getByRole("link", { name, exact: true }).waitFor();

@@ -38,7 +38,15 @@ export { dnsNameOf, selectorShortener } from "./names/selectors.ts";
 export { networkState, overviewOf, pathText, siteState } from "./overview/overview.ts";
 export { hostIn } from "./overview/reach.ts";
 export { effectWarnings, outdatedFileText, shortNames } from "./plan/effect-text.ts";
-export { differenceOf, effects, NO_EFFECTS, type Surroundings } from "./plan/effects.ts";
+export {
+  differenceOf,
+  effects,
+  effectsBetween,
+  FUTURE_PEER,
+  NO_EFFECTS,
+  type Opening,
+  type Surroundings,
+} from "./plan/effects.ts";
 export { apply, diff, diffToStored, isChanging, type Step, selectorsIn, subjectAfter } from "./plan/planner.ts";
 export { deviceRenaming, rulesNamingDevice, withGroupRenamed } from "./plan/renames.ts";
 export { renumbering } from "./plan/renumbering.ts";
@@ -98,7 +106,14 @@ export {
 } from "./queries/trace.ts";
 export { withDetail, withDetailOnly } from "./records/fault-detail.ts";
 export type { ServiceTerms } from "./records/service-openings.ts";
-export { accessIn, accessOf, atSessionGateway, connectable, pendingAddress } from "./resources/access.ts";
+export {
+  accessIn,
+  accessOf,
+  atSessionGateway,
+  connectable,
+  pendingAddress,
+  rulesOfNetwork,
+} from "./resources/access.ts";
 export {
   type Configuration,
   isAgent,

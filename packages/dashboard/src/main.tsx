@@ -11,8 +11,7 @@ import "./styles/matrix-cell.css";
 import "./styles/traffic.css";
 import "./styles/phone.css";
 import { render } from "preact";
-import { followCluster } from "./state/live.ts";
+import { signInByLink } from "./state/session.ts";
 import { App } from "./view/app.tsx";
 
-render(<App />, document.body);
-void followCluster();
+render(<App linkRefusal={await signInByLink()} />, document.body);

@@ -83,6 +83,11 @@ const ACTIONS: Actions = {
     expect(second.text).toContain("MTU = 1200");
     expect(second.text.match(/PrivateKey.*/)?.[0]).not.toBe(first.text.match(/PrivateKey.*/)?.[0]);
     await browser.sees("Its file is up to date.");
+    await browser.page.getByRole("link", { name: "Use another account" }).click();
+    await browser.page.getByLabel("Account").fill("guest");
+    await browser.page.keyboard.press("Enter");
+    await browser.sees("That sign-in was refused");
+    await browser.press("Back to your devices");
     await browser.press("Sign out");
     await browser.sees("Sign in with your work account");
   },

@@ -9,17 +9,13 @@ import {
   type Service,
 } from "@arctic/client";
 import { compact, type PlannedService } from "@arctic/client/schema";
-import { effectWarnings, NO_EFFECTS, resourceOf } from "@arctic/controlplane";
-import type { PeerId } from "@arctic/core";
+import { effectsBetween, effectWarnings, FUTURE_PEER, type Opening, resourceOf } from "@arctic/controlplane";
 import * as Flags from "@oclif/core/flags";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
 
 const SHOWN = 10;
 const SHOWN_IN_PLAN = 50;
-
-/** In a preview, this id stands for a host that has no ticket yet. */
-export const FUTURE_PEER = `peer_${"0".repeat(26)}` as PeerId;
 
 export const dryRunFlags = {
   "dry-run": Flags.boolean({ summary: "Show what the change would do, without applying it." }),
@@ -60,13 +56,7 @@ export function effectLines(all: ChangeEffects): string[] {
 
 /** Says what a change of a service opens and closes, and returns that. An absent service opens nothing. */
 export function sayServiceEffects(before: Opening | undefined, after: Opening | undefined): ChangeEffects {
-  const onlyIn = (field: keyof Opening, own: Opening | undefined, other: Opening | undefined) =>
-    own?.[field].filter((line) => !other?.[field].includes(line)) ?? [];
-  const effects = {
-    ...NO_EFFECTS,
-    opens: [...onlyIn("opens", after, before), ...onlyIn("closes", before, after)],
-    closes: [...onlyIn("opens", before, after), ...onlyIn("closes", after, before)],
-  };
+  const effects = effectsBetween(before, after);
   for (const line of effectLines(effects)) say(line);
   return effects;
 }
@@ -81,8 +71,6 @@ export async function sayRouteEffects(client: Client, service: Service, routes: 
   });
   sayServiceEffects(service, after);
 }
-
-type Opening = Pick<Service, "opens" | "closes">;
 
 /** The effects below the numbered steps of a plan. */
 export function planEffectLines(all: ChangeEffects): string[] {

@@ -29,6 +29,8 @@ export interface PageDevice {
   readonly enrolled_at: string;
   /** `unrecorded`: the file was too large to record. `unusable`: the device has no effect, whatever its file says. */
   readonly file_state: "current" | "outdated" | "unrecorded" | "unusable";
+  /** Present if an administrator has suspended the device. It is then `unusable`. */
+  readonly is_suspended?: true;
   /** Absent if the gateway cannot tell. `handshake_at` is absent if no handshake is known. */
   readonly connection?: { readonly is_connected: boolean; readonly handshake_at: string | undefined } | undefined;
   /** Why the file is outdated or the device is unusable, each as a clause in lower case. */

@@ -228,7 +228,7 @@ const deviceSchema = z.object({
   /** Present while another gateway of the failover group holds the device's session. */
   session_peer_id: peerId.optional(),
   /**
-   * Present only in the list from the gateway that holds the device's session. Covers the time since that data plane
+   * Present only in a reply from the gateway that holds the device's session. Covers the time since that data plane
    * started. `bytes_in` counts the bytes from the device.
    */
   status: z

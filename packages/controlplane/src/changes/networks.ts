@@ -14,7 +14,7 @@ import {
   withNames,
 } from "@arctic/core/access";
 import { hostSelectedBy, ignoresExceptions, selectorOfPeer, selectorsOf } from "@arctic/core/internal";
-import { Refusal } from "../base/refusal.ts";
+import { fieldRefusal, Refusal } from "../base/refusal.ts";
 import { contentOf } from "../history/copies.ts";
 import { shortNames } from "../plan/effect-text.ts";
 import { type Edit, itemsAfter, untouched } from "../resources/draft.ts";
@@ -70,13 +70,10 @@ function checkGateways({ peer, invited, joining }: ChangeScene, network: Network
     (id) => !peer.node.peers.isMember(id) && !joining.has(id) && !before?.peer_ids.includes(id) && !invited().has(id),
   );
   if (stranger !== undefined)
-    throw new Refusal("INVALID_REQUEST", `body.peer_ids: ${stranger} is not a member of this cluster; add it first`);
+    throw fieldRefusal(`body.peer_ids`, `${stranger} is not a member of this cluster; add it first`);
   const follower = network.peer_ids.find((id) => peer.isFollower(id));
   if (follower !== undefined)
-    throw new Refusal(
-      "INVALID_REQUEST",
-      `body.peer_ids: ${peer.nameOf(follower)} runs no agent, so it cannot be a gateway`,
-    );
+    throw fieldRefusal(`body.peer_ids`, `${peer.nameOf(follower)} runs no agent, so it cannot be a gateway`);
 }
 
 /** @param networks the set's edits of networks. The rules use the names that the networks have afterwards. */

@@ -52,7 +52,8 @@ export function validateChanges(scene: ChangeScene, changes: readonly Requested[
   const draft = { ...withoutDevices, devices, delegation, emptyGroups, gateways: gatewaysIn(peer.planSource()) };
   const versions = hasDevices ? deviceVersionsIn(peer.node.registry.live("policy")) : [];
   for (const refusals of [refusalsIn(draft), inheritedRules(draft, versions)])
-    for (const { code, message } of refusals) throw new Refusal(code, message);
+    for (const { code, message, field } of refusals)
+      throw new Refusal(code, message, field && { issues: [{ path: field, message }] });
   const tooLarge = capacityRefusal(draft, policy.access, (id) => {
     const body = peer.bodyOf(id);
     return { name: peer.nameOf(id), level: body === undefined ? LEVEL : levelOf(body) };

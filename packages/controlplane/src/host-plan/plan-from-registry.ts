@@ -195,8 +195,8 @@ function localService(source: PlanSource, record: LiveRecord): LocalService | un
 }
 
 function planService(source: PlanSource, { id, role, other, body, carried }: LocalService): PlanService {
-  const waiting =
-    carried === undefined ? `it waits for an operator's approval: arctic services approve ${id}` : undefined;
+  // The approval may be on its way, so only the problem `service_unapproved` gives advice.
+  const waiting = carried === undefined ? "this gateway has not received an operator's approval of it" : undefined;
   const refusal = refusalOf(source, role, other) ?? waiting;
   // The entry also captures unapproved routes, so that their traffic does not leave unencrypted.
   const routes = role === "exit" ? (carried ?? []) : body.routes;

@@ -1,6 +1,7 @@
 /** Says what a change does to traffic, people and files, by comparing two states. Every preview comes from here. Pure. */
 
 import type { ChangeEffects } from "@arctic/client/schema";
+import type { PeerId } from "@arctic/core";
 import type { Access, AccessDifference, AnyDevice, ForwardedDomain, Gateways } from "@arctic/core/access";
 import { accessDifference } from "@arctic/core/access";
 import { formatAddress } from "@arctic/core/cidr";
@@ -39,6 +40,23 @@ export const NO_EFFECTS: ChangeEffects = {
   outdated_files: [],
   refusing_gateways: [],
 };
+
+/** In a preview, this id stands for a host that has no ticket yet. */
+export const FUTURE_PEER = `peer_${"0".repeat(26)}` as PeerId;
+
+/** What a service opens and closes beyond the rules. */
+export type Opening = Pick<ChangeEffects, "opens" | "closes">;
+
+/** Returns the effects of a change of one service. An absent service opens nothing. */
+export function effectsBetween(before: Opening | undefined, after: Opening | undefined): ChangeEffects {
+  const onlyIn = (field: keyof Opening, own: Opening | undefined, other: Opening | undefined) =>
+    own?.[field].filter((line) => !other?.[field].includes(line)) ?? [];
+  return {
+    ...NO_EFFECTS,
+    opens: [...onlyIn("opens", after, before), ...onlyIn("closes", before, after)],
+    closes: [...onlyIn("opens", before, after), ...onlyIn("closes", after, before)],
+  };
+}
 
 /** A rename has no effect. */
 export function effects(present: State, after: State, surroundings: Surroundings): ChangeEffects {

@@ -1,8 +1,8 @@
 /** Moves the named servers and the DNS servers of a network that gets other addresses. Pure. */
 import type { Domain, PolicyChange, Server } from "@arctic/client";
-import { valueOfDomain, valueOfServer } from "@arctic/client/schema";
 import { overlaps } from "@arctic/core/access";
 import { formatAddress, isInCidr, parseAnyAddress, parseCidr } from "@arctic/core/cidr";
+import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
 
 interface Addressed {
   readonly cidr: string;
@@ -31,13 +31,13 @@ export function renumbering(
     ...servers
       .filter(({ addresses }) => moves(addresses))
       .map((server): PolicyChange => {
-        const value = { ...valueOfServer(server), addresses: server.addresses.map(moved) };
+        const value = { ...fieldsOf(POLICY_FIELDS.server, server), addresses: server.addresses.map(moved) };
         return { type: "server", name: server.name, value, if_match: server.etag };
       }),
     ...domains
       .filter(({ to: addresses }) => moves(addresses))
       .map((domain): PolicyChange => {
-        const value = { ...valueOfDomain(domain), to: domain.to.map(moved) };
+        const value = { ...fieldsOf(POLICY_FIELDS.domain, domain), to: domain.to.map(moved) };
         return { type: "domain", name: domain.name, value, if_match: domain.etag };
       }),
   ];

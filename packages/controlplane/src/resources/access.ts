@@ -8,7 +8,7 @@ import type {
   Rule as RuleValue,
 } from "@arctic/core/access";
 import { Access, accessFrom, endOfDevice, networksOfDevice } from "@arctic/core/access";
-import { endOfRule } from "@arctic/core/internal";
+import { endOfRule, selectorsOf } from "@arctic/core/internal";
 import { placeholdersFor } from "../devices/enrolled.ts";
 import type { State } from "./state.ts";
 import { itemsOf } from "./state.ts";
@@ -69,4 +69,18 @@ export function accessOf(
     .map(atSessionGateway)
     .flatMap(({ person, ...device }) => (person === undefined ? device : []));
   return accessFrom([...networks, ...people], rules.filter(isInForce), atGateways, servers, delegatedGroups);
+}
+
+/** Returns the rules with a selector in this network. */
+export function rulesOfNetwork<R extends Rule>(
+  network: string,
+  {
+    networks,
+    rules,
+    servers,
+  }: { readonly networks: readonly Network[]; readonly rules: readonly R[]; readonly servers: readonly NamedServer[] },
+): R[] {
+  const access = accessOf(networks, rules, [], servers);
+  const isInside = (selector: string) => access.select(selector).networks.some(({ name }) => name === network);
+  return rules.filter((rule) => selectorsOf(rule).some(isInside));
 }

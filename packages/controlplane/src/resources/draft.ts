@@ -27,6 +27,8 @@ export interface EditRefusal {
   readonly edit: Edit<unknown>;
   readonly code: "CONFLICT" | "INVALID_CIDR" | "INVALID_REQUEST";
   readonly message: string;
+  /** The item's field that causes the refusal, if a single field does. */
+  readonly field?: string | undefined;
 }
 
 /** The state before a change set. */

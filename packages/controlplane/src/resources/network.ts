@@ -43,7 +43,7 @@ export function* networkRefusals(draft: Draft, access: Access): Generator<EditRe
     const { cidr = "", as } = edit.after ?? {};
     if (as !== undefined && !isMappable(cidr, as)) {
       const message = `${cidr} cannot be mapped one to one to ${as}: both must have the same address family and prefix length`;
-      yield { edit, code: "INVALID_CIDR", message };
+      yield { edit, code: "INVALID_CIDR", message, field: "as" };
       continue;
     }
     const misshapen = edit.after && ownAddressRefusal(edit.after);

@@ -58,7 +58,9 @@ export function* ruleRefusals(draft: Draft, access: Access): Generator<EditRefus
     if (problem === undefined) continue;
     const meant = after.to.find((one) => !selectsAny(access, one) && selectsAny(access, gatewaySelector(one)));
     const hint = meant === undefined ? "" : `. For the gateway itself, write ${gatewaySelector(meant)}`;
-    yield { edit, code: "INVALID_REQUEST", message: `the rule ${after.name} ${problem}${hint}` };
+    const { selector = "" } = withExpired.flawFacts(checked) ?? {};
+    const field = (["from", "to"] as const).find((side) => checked[side].includes(selector)) ?? "except";
+    yield { edit, code: "INVALID_REQUEST", message: `the rule ${after.name} ${problem}${hint}`, field };
   }
 }
 

@@ -4,8 +4,8 @@ import { accessOf } from "@arctic/controlplane";
 import { overlaps } from "@arctic/core/access";
 import { useMemo } from "preact/hooks";
 import { List } from "../parts/list.tsx";
+import type { State } from "../state/cluster.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 
 interface CellProps {
   readonly state: State;
@@ -20,7 +20,10 @@ export function CellDetails({ state, from, to, cell, onClose }: CellProps) {
   const mayWrite = hasScope(state, "access.write");
   const rules = state.rules.filter(({ name }) => cell?.rules.includes(name));
   const services = state.services.filter(({ name }) => cell?.services.includes(name));
-  const servers = useMemo(() => serversReached(state, rules, to), [cell, state.servers]);
+  const servers = useMemo(
+    () => serversReached(state, rules, to),
+    [cell, to, state.servers, state.rules, state.networks, state.devices],
+  );
   return (
     <section class="cell-details" aria-label="The chosen cell">
       <div class="card-head">
@@ -68,7 +71,7 @@ export function CellDetails({ state, from, to, cell, onClose }: CellProps) {
           keyOf={({ server }) => server.name}
           columns={[
             { head: "Server", cell: ({ server }) => server.name },
-            { head: "Addresses", cell: ({ server }) => server.addresses.join(", "), isExtra: true },
+            { head: "Addresses", cell: ({ server }) => server.addresses.join(", ") },
             { head: "Ports", cell: (reached) => portsText(reached.rules) },
             { head: "By", cell: (reached) => reached.rules.map(({ name }) => name).join(", ") },
           ]}

@@ -1,10 +1,11 @@
 /** Displays the access matrix that the agent computes. */
 import type { AccessMatrix } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { type RequestError, request } from "../api/request.ts";
+import { useMemo, useRef, useState } from "preact/hooks";
+import { useReading } from "../api/readings.ts";
+import { request } from "../api/request.ts";
 import { Card, Field, Refusal } from "../parts/parts.tsx";
-import type { State } from "../state/store.ts";
+import type { State } from "../state/cluster.ts";
 import { CellDetails } from "./cell.tsx";
 
 type Party = AccessMatrix["rows"][number];
@@ -12,13 +13,11 @@ type Filter = Readonly<Record<"from" | "to", string>>;
 
 /** With more columns than this, each cell shows only a mark. */
 const DENSE_ABOVE = 8;
-/** The matrix is polled, because no event reports a change in a gateway's report or the expiry of a device. */
-const ASK_EVERY_MS = 15_000;
-const TYPING_PAUSE_MS = 200;
 
 export function WhoReachesWhom({ state }: { readonly state: State }) {
   const [filter, setFilter] = useState<Filter>({ from: "", to: "" });
-  const { matrix, refusal } = useMatrix(filter, state);
+  const path = `/v1/access/matrix?${new URLSearchParams(filter)}` as const;
+  const { value: matrix, refusal } = useReading([path], () => request("GET", path), { keepsPrevious: true });
   const isLarge = matrix !== undefined && Math.max(matrix.rows.length, matrix.columns.length) > DENSE_ABOVE;
   // Keep the filter fields once they have been used, even if the filtered matrix is small.
   const [wasFiltered, setFiltered] = useState(false);
@@ -46,39 +45,6 @@ export function WhoReachesWhom({ state }: { readonly state: State }) {
       <Refusal error={refusal} />
       {matrix && <Matrix state={state} matrix={matrix} />}
     </Card>
-  );
-}
-
-interface Answer {
-  readonly matrix?: AccessMatrix;
-  readonly refusal?: RequestError;
-}
-
-/** Polls the matrix while the page is visible, and immediately after the records or the problems change. */
-function useMatrix(filter: Filter, { revision, overview }: State): Answer {
-  const [answer, setAnswer] = useState<Answer>({});
-  const query = new URLSearchParams(filter).toString();
-  useEffect(() => {
-    let isCurrent = true;
-    const ask = async () => {
-      const next = document.hidden ? undefined : await readMatrix(query);
-      if (!isCurrent) return;
-      if (next !== undefined) setAnswer(next);
-      timer = setTimeout(ask, ASK_EVERY_MS);
-    };
-    let timer = setTimeout(ask, filter.from + filter.to === "" ? 0 : TYPING_PAUSE_MS);
-    return () => {
-      isCurrent = false;
-      clearTimeout(timer);
-    };
-  }, [query, revision, overview.problems.map(({ code, subject }) => `${code} ${subject.id}`).join()]);
-  return answer;
-}
-
-function readMatrix(query: string): Promise<Answer> {
-  return request("GET", `/v1/access/matrix?${query}`).then(
-    (matrix) => ({ matrix }),
-    (refusal: RequestError) => ({ refusal }),
   );
 }
 

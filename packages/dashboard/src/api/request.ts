@@ -2,30 +2,36 @@ import type { ClusterEvent } from "@arctic/client";
 import { createEventReader } from "@arctic/client/portable";
 import type { ReplyAt } from "./replies.ts";
 
+/** A mistake in one field of a request or a form. */
+export interface Issue {
+  /** A field of the request's body or query, such as `routes.0.dest_cidr`, or the label of a form's field. */
+  readonly path: string;
+  readonly message: string;
+}
+
 /** A request that the agent refused, or that did not reach it (status 0). */
 export class RequestError extends Error {
   override readonly name = "RequestError";
   readonly status: number;
   readonly code: string;
-  /** Validation errors for the fields of the body. A path looks like `body.routes.0.dest_cidr`. */
-  readonly issues: readonly { readonly path: string; readonly message: string }[];
+  readonly issues: readonly Issue[];
   /** All details of the agent's refusal. */
-  details?: Readonly<Record<string, unknown>>;
+  readonly details: Readonly<Record<string, unknown>>;
 
-  constructor(status: number, code: string, message: string, issues: RequestError["issues"] = []) {
+  constructor(status: number, code: string, message: string, details: { readonly issues?: readonly Issue[] } = {}) {
     super(message);
     this.status = status;
     this.code = code;
-    this.issues = issues;
+    this.details = details;
+    this.issues = (details.issues ?? []).map((issue) => ({ ...issue, path: issue.path.replace(PATH_PREFIX, "") }));
   }
+}
 
-  /**
-   * Returns the error for a body field, such as `routes.0.dest_cidr`, or for one of its items if the field is a list.
-   */
-  problemOf(field: string): string | undefined {
-    return this.issues.find(({ path }) => path === `body.${field}` || path.replace(/\.\d+$/, "") === `body.${field}`)
-      ?.message;
-  }
+const PATH_PREFIX = /^(body|query)\.(changes\.\d+\.(value\.)?)?/;
+
+/** Returns the error for a mistake that the page finds itself. */
+export function mistakeAt(path: string, message: string): RequestError {
+  return new RequestError(0, "INVALID_REQUEST", message, { issues: [{ path, message }] });
 }
 
 interface Options {
@@ -49,6 +55,9 @@ export function unchangedSince(etag: string | undefined): Record<string, string>
  */
 const MARKER = { "x-arctic-dashboard": "1" };
 
+/** A request that hangs would otherwise hold back all later polls of its data. */
+const REQUEST_LIMIT_MS = 40_000;
+
 /** Calls the agent's API as the operator who is signed in. Throws RequestError. */
 export async function request<Method extends string, Path extends string>(
   method: Method,
@@ -64,8 +73,9 @@ export async function request<Method extends string, Path extends string>(
       ...(peer === undefined ? {} : { "x-arctic-peer": peer }),
     },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+    signal: AbortSignal.timeout(REQUEST_LIMIT_MS),
   });
-  return (response.status === 204 ? undefined : await response.json()) as ReplyAt<Method, Path>;
+  return (response.status === 204 ? undefined : await response.json().catch(throwSilence)) as ReplyAt<Method, Path>;
 }
 
 /** Reads all pages of a list, and returns the items in `field`. Throws RequestError. */
@@ -96,15 +106,12 @@ export async function* events(signal: AbortSignal): AsyncGenerator<ClusterEvent,
 }
 
 async function send(path: string, init: RequestInit): Promise<Response> {
-  let response: Response;
-  try {
-    response = await fetch(path, { ...init, credentials: "same-origin", cache: "no-store" });
-  } catch {
-    throw new RequestError(0, "CONNECTION", "The agent is not responding.");
-  }
+  const response = await fetch(path, { ...init, credentials: "same-origin", cache: "no-store" }).catch(throwSilence);
   if (response.ok) return response;
   const { error, code, details } = await response.json().catch(() => ({}));
-  const refusal = new RequestError(response.status, code ?? "", error ?? response.statusText, details?.issues);
-  refusal.details = details;
-  throw refusal;
+  throw new RequestError(response.status, code ?? "", error ?? response.statusText, details);
+}
+
+function throwSilence(): never {
+  throw new RequestError(0, "CONNECTION", "The agent is not responding.");
 }

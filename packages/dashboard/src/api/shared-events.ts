@@ -8,13 +8,6 @@
 import type { ClusterEvent } from "@arctic/client";
 import { events } from "./request.ts";
 
-export interface EventHandlers {
-  /** Each new stream begins with `opened`. Events before it may have been missed. */
-  onEvent(event: ClusterEvent): void;
-  /** Called if this tab could not open or read the stream. The tab retries. */
-  onError(error: unknown): void;
-}
-
 /** A message without an event is a heartbeat. If two tabs hold a stream, the tab with the higher claim keeps it. */
 interface Broadcast {
   readonly claim: number;
@@ -24,8 +17,8 @@ interface Broadcast {
 const HEARTBEAT_EVERY_MS = 1_000;
 const TAKE_OVER_AFTER_MS = 2_500;
 
-/** Follows the agent's events until the signal aborts. */
-export function followEvents({ onEvent, onError }: EventHandlers, signal: AbortSignal): void {
+/** Follows the agent's events until the signal aborts. Each new stream begins with `opened`, and may follow missed events. */
+export function followEvents(onEvent: (event: ClusterEvent) => void, signal: AbortSignal): void {
   const channel = new BroadcastChannel("arctic-events");
   const broadcast = (message: Broadcast) => channel.postMessage(message);
   let held: { readonly claim: number; readonly controller: AbortController } | undefined;
@@ -49,8 +42,8 @@ export function followEvents({ onEvent, onError }: EventHandlers, signal: AbortS
         broadcast({ claim, event });
         onEvent(event);
       }
-    } catch (error) {
-      if (!controller.signal.aborted) onError(error);
+    } catch {
+      // The page's polls report the failure, and the timer below opens the next stream.
     }
     if (held?.controller === controller) release();
   };

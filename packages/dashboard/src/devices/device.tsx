@@ -1,29 +1,52 @@
 /** The page for one device: its state, its file, and the actions that a help desk needs. */
 import type { Device } from "@arctic/client";
-import { deviceDeletion } from "@arctic/controlplane";
+import { bytesText } from "@arctic/client/portable";
+import { deviceDeletion, wireguardKeyText } from "@arctic/controlplane";
 import { isSuspended, lansBehind } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { useReading } from "../api/readings.ts";
 import { request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
-import { effectsOf } from "../edit/effects.tsx";
+import { effectsOf } from "../edit/effects.ts";
 import { Confirm, type Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
-import { Card, DescriptionList, Refusal } from "../parts/parts.tsx";
+import { Card, DescriptionList, Missing, Refusal } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 import { Faults, HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
 import { renaming } from "./rename.ts";
 import { Connection, expiryText, FileBadge, useDeviceStates } from "./states.tsx";
 import { resumption, suspension } from "./suspend.ts";
 
-export function DevicePage({ state, device }: { readonly state: State; readonly device: Device }) {
+/** Follows a renamed device to its new address, so that a file that is shown stays on the page. */
+export function DevicePage({ state, name }: { readonly state: State; readonly name: string }) {
+  /** `first` is the name under which the page was opened. */
+  const shown = useRef({ first: name, name, key: "" });
+  const named = state.devices.find((one) => one.name === name);
+  if (name !== shown.current.name && named?.public_key !== shown.current.key)
+    shown.current = { first: name, name, key: "" };
+  const device = named ?? state.devices.find(({ public_key }) => public_key === shown.current.key);
+  shown.current = { ...shown.current, name, key: device?.public_key ?? "" };
+  useEffect(() => {
+    if (device !== undefined && device.name !== name) location.replace(`#/devices/show/${device.name}`);
+  }, [device?.name, name]);
+  if (device === undefined) return <Missing subject={`The device ${name}`} />;
+  return <DeviceDetails key={shown.current.first} state={state} device={device} />;
+}
+
+function DeviceDetails({ state, device }: { readonly state: State; readonly device: Device }) {
   const { name, etag, file_status, person } = device;
   const mayDelete = hasScope(state, "access.write");
   const mayWrite = mayDelete && person === undefined;
-  const states = useDeviceStates([device]);
+  const states = useDeviceStates();
   const connection = states.stateByName.get(name);
+  const gateway = device.session_peer_id ?? device.peer_id;
+  const isGatewayUp = state.peers.some(({ id, is_down }) => id === gateway && !is_down);
+  const readAtGateway = () => request("GET", `/v1/devices/${name}`, { peer: gateway });
+  const { status } =
+    useReading(["device", name, gateway], readAtGateway, { source: "remote", isEnabled: isGatewayUp }).value ?? {};
   const [issued, setIssued] = useState<IssuedFile>();
   const { isRunning, refusal, run } = useAction<void>();
   const showFile = () => run(async () => setIssued({ device: await request("GET", `/v1/devices/${name}`) }));
@@ -45,7 +68,9 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
       <Card title="State">
         <DescriptionList
           rows={[
-            ["Last handshake", connection && <Connection key="connection" state={connection} />],
+            ["Connection", connection && <Connection key="connection" device={device} state={connection} />],
+            ["Sent", status && bytesText(status.bytes_in)],
+            ["Received", status && bytesText(status.bytes_out)],
             ["File", file_status && <FileBadge key="file" device={device} />],
             ["File handed over", file_status?.issued_at && timeText(file_status.issued_at)],
             ["Enrolled by", person?.name],
@@ -53,6 +78,8 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
             ["Address", device.address],
             ["Network behind it", lansBehind(device).join(", ") || undefined],
             ["Gateway", nameOf(state.peers, device.peer_id)],
+            ["Connected through", gateway !== device.peer_id && nameOf(state.peers, gateway)],
+            ["Public key", <code key="key">{wireguardKeyText(device.public_key)}</code>],
             ["Groups", device.groups.join(", ")],
             person
               ? [person.has_lease ? "Lease ends" : "Lease ended", timeText(person.lease_ends_at)]
@@ -88,7 +115,7 @@ export function DevicePage({ state, device }: { readonly state: State; readonly 
         {mayDelete && <Confirm verb="Delete" ask={() => deletion(state, device)} />}
       </div>
       {issued !== undefined && (
-        <HandOver issued={issued} recordsDownload={mayWrite && issued.privateKey === undefined} />
+        <HandOver key={issued.device.public_key} state={state} issued={issued} onDone={() => setIssued(undefined)} />
       )}
     </>
   );
@@ -100,11 +127,11 @@ export async function deletion(state: State, device: Device): Promise<Question> 
     lines: [
       "Its connections end, and its file stops working.",
       ...delayNotes(state, device),
-      ...(await effectsOf(deviceDeletion(device))),
+      ...(await effectsOf([deviceDeletion(device)])),
     ],
     act: async () => {
       await request("DELETE", `/v1/devices/${device.name}`, { headers: unchangedSince(device.etag) });
-      location.hash = "#/devices";
+      location.replace("#/devices");
     },
   };
 }

@@ -3,23 +3,17 @@
  */
 import type { Device, DeviceDefaults, DeviceSettings } from "@arctic/client";
 import { createDeviceKeys } from "@arctic/client/internal";
-import { MOST, readName } from "@arctic/core/access";
+import { readName } from "@arctic/core/access";
 import { DEFAULTS_FIELDS, fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import type { ComponentChildren } from "preact";
-import { useRef } from "preact/hooks";
-import { type RequestError, request, unchangedSince } from "../api/request.ts";
-import { useAction } from "../api/use-action.ts";
-import { LiveEffects } from "../edit/effects.tsx";
-import { ExpiryField, expiryIn } from "../edit/expiry-field.tsx";
-import { GatewayField } from "../edit/gateway-field.tsx";
+import { useState } from "preact/hooks";
+import { expiryField, expiryIn, withExpiry } from "../edit/expiry-field.ts";
+import { gatewayField } from "../edit/gateway-field.ts";
 import { gatewayForDevice, groupsOf } from "../edit/likely.ts";
-import type { Draft } from "../edit/policy.tsx";
-import { type TypedForm, typedForm } from "../edit/typed-form.ts";
-import { NameInput } from "../parts/name-input.tsx";
-import { Card, Field, Refusal } from "../parts/parts.tsx";
-import { change } from "../state/live.ts";
+import { draftOf } from "../edit/policy.tsx";
+import { ChangeForm, type Draft, type Section } from "../form/change-form.tsx";
+import type { FieldSpec, TypedForm } from "../form/typed-form.ts";
+import type { State } from "../state/cluster.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 import { HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
 
 /**
@@ -36,230 +30,141 @@ const SETTINGS = [
 type Setting = (typeof SETTINGS)[number];
 
 export function NewDeviceForm({ state }: { readonly state: State }) {
-  const { isRunning, result, refusal, run } = useAction<IssuedFile>();
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    const form = typedForm(event.currentTarget as HTMLFormElement);
-    run(async () => {
-      const name = form.one("Name", readName);
-      const fields = deviceIn(form, undefined);
-      return change(() => putWithNewKey(name, fields, undefined, form.text("public_key")));
-    });
+  const [issued, setIssued] = useState<IssuedFile>();
+  const review = async (form: TypedForm): Promise<Draft<IssuedFile>> => {
+    const name = form.one("Name", readName);
+    const value = deviceIn(form, undefined);
+    const ownKey = form.text("Public key");
+    // The device gets its key when it is added, so the review uses any key.
+    const public_key = ownKey || createDeviceKeys().public_key;
+    const { effects } = await draftOf({ type: "device", name }, { ...value, public_key }, undefined);
+    return {
+      effects: withExpiry(effects, "device", undefined, value.expires_at),
+      save: () => putWithNewKey(name, value, undefined, ownKey),
+    };
   };
+  if (issued === undefined)
+    return (
+      <ChangeForm
+        title="Add a device"
+        back="#/devices"
+        verb="Add"
+        mayWrite={hasScope(state, "access.write")}
+        sections={() => sectionsOf(state, undefined)}
+        review={review}
+        onSaved={setIssued}
+      />
+    );
   return (
-    <form onSubmit={submit}>
+    <>
       <div class="page-head">
         <h1>Add a device</h1>
       </div>
-      {result ? <HandOver issued={result} /> : <DeviceFields state={state} old={undefined} refusal={refusal} />}
-      <Refusal error={refusal} />
-      <div class="actions">
-        {result === undefined && (
-          <button type="submit" class="primary" disabled={isRunning}>
-            Add
-          </button>
-        )}
-        <a class="button" href="#/devices">
-          {result ? "Done" : "Cancel"}
-        </a>
-      </div>
-      {result === undefined && <LiveEffects changeIn={newDeviceIn} />}
-    </form>
-  );
-}
-
-/** The device gets its key when it is added, so a preview uses any key. */
-function newDeviceIn(form: TypedForm): object {
-  const value = { ...deviceIn(form, undefined), public_key: createDeviceKeys().public_key };
-  return { type: "device", name: form.one("Name", readName), value, if_new: true };
-}
-
-export function DeviceForm({ state, device }: { readonly state: State; readonly device: Device }) {
-  const old = useRef(device).current;
-  const read = (form: TypedForm): object => ({
-    ...fieldsOf(POLICY_FIELDS.device, old),
-    ...deviceIn(form, old),
-    public_key: form.text("public_key") || old.public_key,
-  });
-  const target = { path: `/v1/devices/${old.name}`, etag: old.etag, back: `#/devices/show/${old.name}` };
-  return (
-    <SettingsForm
-      title={`Edit the device ${old.name}`}
-      item={{ type: "device", name: old.name }}
-      state={state}
-      target={target}
-      read={read}
-    >
-      {(refusal) => <DeviceFields state={state} old={old} refusal={refusal} />}
-    </SettingsForm>
-  );
-}
-
-interface DeviceFieldsProps {
-  readonly state: State;
-  /** Absent for a new device. */
-  readonly old: Device | undefined;
-  readonly refusal: RequestError | undefined;
-}
-
-function DeviceFields({ state, old, refusal }: DeviceFieldsProps) {
-  const groups = groupsOf(state.devices);
-  return (
-    <>
-      <Card title="Settings">
-        <div class="fields">
-          {old === undefined && (
-            <Field label="Name">
-              <input name="Name" required placeholder="phone-1" autocapitalize="none" />
-            </Field>
-          )}
-          <GatewayField peers={state.peers} current={old?.peer_id ?? gatewayForDevice(state)} />
-          <Field
-            label="Groups"
-            hint="Rules for these groups apply to the device"
-            problem={refusal?.problemOf("groups")}
-          >
-            <NameInput name="groups" isList names={groups} defaultValue={old?.groups.join(", ")} />
-          </Field>
-          <ExpiryField current={old?.expires_at} />
-          <Field label="Description">
-            <input name="Description" maxLength={MOST.description} defaultValue={old?.description} />
-          </Field>
-        </div>
-      </Card>
-      <Card title="Addresses and key">
-        <div class="fields">
-          <Field label="Address" problem={refusal?.problemOf("address")}>
-            <input name="address" placeholder={old?.address ?? "next free address"} defaultValue={old?.address} />
-          </Field>
-          <Field label="Network behind it" hint="Only for a router" problem={refusal?.problemOf("network")}>
-            <input name="network" defaultValue={old?.network} />
-          </Field>
-          <Field
-            label="Public key"
-            hint="Only if the device generated its own key"
-            problem={refusal?.problemOf("public_key")}
-          >
-            <input name="public_key" placeholder={old ? "unchanged" : "generate a new key"} autocapitalize="none" />
-          </Field>
-        </div>
-      </Card>
-      <Card title="Its file">
-        <SettingFields values={old ?? {}} defaults={state.deviceDefaults} refusal={refusal} />
-        <p class="hint">An empty field takes the cluster's default. To override a default, write auto or none.</p>
-      </Card>
+      <HandOver state={state} issued={issued} onDone={() => location.replace("#/devices")} />
     </>
   );
 }
 
-/** Reads `DeviceFields`, except for the name and the key. */
-function deviceIn(form: TypedForm, old: Device | undefined): object {
+export function DeviceForm({ state, name }: { readonly state: State; readonly name: string }) {
+  const review = async (form: TypedForm, old: Device | undefined): Promise<Draft<unknown>> => {
+    const value = {
+      ...(old && fieldsOf(POLICY_FIELDS.device, old)),
+      ...deviceIn(form, old),
+      public_key: form.text("Public key") || old?.public_key,
+    };
+    const notes = form.text("Public key") === "" ? [] : ["Its current key stops working."];
+    const draft = await draftOf({ type: "device", name }, value, old?.etag, notes);
+    return { ...draft, effects: withExpiry(draft.effects, "device", old?.expires_at, value.expires_at) };
+  };
+  return (
+    <ChangeForm
+      title={`Edit the device ${name}`}
+      subject={`The device ${name}`}
+      item={state.devices.find((one) => one.name === name)}
+      back={`#/devices/show/${name}`}
+      mayWrite={hasScope(state, "access.write")}
+      sections={(old) => sectionsOf(state, old)}
+      review={review}
+    />
+  );
+}
+
+/** @param old absent for a new device */
+function sectionsOf(state: State, old: Device | undefined): Section[] {
+  const settings = [
+    ...(old === undefined ? [{ label: "Name", path: "name", isRequired: true, placeholder: "phone-1" }] : []),
+    gatewayField("Gateway", "peer_id", state.peers, old?.peer_id ?? gatewayForDevice(state)),
+    {
+      label: "Groups",
+      path: "groups",
+      hint: "Rules for these groups apply to the device",
+      isList: true,
+      names: groupsOf(state.devices),
+      initial: old?.groups.join(", "),
+    },
+    expiryField(old?.expires_at),
+    { label: "Description", path: "description", initial: old?.description },
+  ];
+  const addresses = [
+    { label: "Address", path: "address", placeholder: old?.address ?? "next free address", initial: old?.address },
+    { label: "Network behind it", path: "network", hint: "Only for a router", initial: old?.network },
+    {
+      label: "Public key",
+      path: "public_key",
+      hint: "Only if the device generated its own key",
+      placeholder: old ? "unchanged" : "generate a new key",
+    },
+  ];
+  const note = "An empty field takes the cluster's default. To override a default, write auto or none.";
+  return [
+    { title: "Settings", fields: settings },
+    { title: "Addresses and key", fields: addresses },
+    { title: "Its file", fields: settingFields(old, state.deviceDefaults), note },
+  ];
+}
+
+/** Reads a device's fields, except for the name and the key. */
+function deviceIn(form: TypedForm, old: Device | undefined) {
   return {
     ...settingsIn(form),
     peer_id: form.text("Gateway"),
-    groups: wordsIn(form.text("groups")),
-    address: form.text("address") || old?.address,
-    network: form.text("network") || undefined,
+    groups: form.list("Groups", readName),
+    address: form.text("Address") || old?.address,
+    network: form.text("Network behind it") || undefined,
     description: form.text("Description") || undefined,
     expires_at: expiryIn(form, "device", old?.expires_at),
   };
 }
 
-export function DefaultsForm({ state, defaults }: { readonly state: State; readonly defaults: DeviceDefaults }) {
-  const old = useRef(defaults).current;
-  const target = { path: "/v1/access/device-defaults", etag: old.etag, back: "#/devices" };
-  const read = (form: TypedForm): object => ({ ...fieldsOf(DEFAULTS_FIELDS, old), ...settingsIn(form) });
+export function DefaultsForm({ state }: { readonly state: State }) {
+  const note = "Files that were handed over do not change. The list of devices marks those that are outdated.";
+  const review = async (form: TypedForm, old: DeviceDefaults | undefined) =>
+    draftOf(
+      { type: "device_defaults" },
+      { ...(old && fieldsOf(DEFAULTS_FIELDS, old)), ...settingsIn(form) },
+      old?.etag,
+    );
   return (
-    <SettingsForm
+    <ChangeForm
       title="Defaults for devices"
-      item={{ type: "device_defaults" }}
-      state={state}
-      target={target}
-      read={read}
-    >
-      {(refusal) => (
-        <Card title="Their files">
-          <SettingFields values={old} defaults={undefined} refusal={refusal} />
-          <p class="hint">
-            Files that were handed over do not change. The list of devices marks those that are outdated.
-          </p>
-        </Card>
-      )}
-    </SettingsForm>
+      subject="The set of defaults"
+      item={state.deviceDefaults}
+      back="#/devices"
+      mayWrite={hasScope(state, "access.write")}
+      sections={(old) => [{ title: "Their files", fields: settingFields(old), note }]}
+      review={review}
+    />
   );
 }
 
-interface FormProps {
-  readonly title: string;
-  readonly item: Draft["item"];
-  readonly state: State;
-  /** `etag` is the item's ETag when the form was opened. `back` is the page to return to. */
-  readonly target: Readonly<Record<"path" | "etag" | "back", string>>;
-  read(form: TypedForm): object;
-  children(refusal: RequestError | undefined): ComponentChildren;
-}
-
-function SettingsForm({ title, item, state, target, read, children }: FormProps) {
-  const { isRunning, refusal, run } = useAction<void>();
-  const mayWrite = hasScope(state, "access.write");
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    const form = typedForm(event.currentTarget as HTMLFormElement);
-    run(async () => {
-      const body = read(form);
-      await change(() => request("PUT", target.path, { body, headers: unchangedSince(target.etag) }));
-      location.hash = target.back;
-    });
-  };
-  return (
-    <form onSubmit={submit}>
-      <div class="page-head">
-        <h1>{title}</h1>
-      </div>
-      <fieldset class="plain" disabled={!mayWrite}>
-        {children(refusal)}
-      </fieldset>
-      <Refusal error={refusal} />
-      <div class="actions">
-        {mayWrite && (
-          <button type="submit" class="primary" disabled={isRunning}>
-            Save
-          </button>
-        )}
-        <a class="button" href={target.back}>
-          Cancel
-        </a>
-      </div>
-      <LiveEffects changeIn={(form) => ({ ...item, value: read(form) })} />
-    </form>
-  );
-}
-
-interface SettingFieldsProps {
-  readonly values: DeviceSettings;
-  readonly defaults: DeviceSettings | undefined;
-  readonly refusal: RequestError | undefined;
-}
-
-function SettingFields({ values, defaults = {}, refusal }: SettingFieldsProps) {
-  return (
-    <div class="fields">
-      {SETTINGS.map((setting) => (
-        <Field
-          key={setting.field}
-          label={setting.label}
-          hint={"hint" in setting ? setting.hint : undefined}
-          problem={refusal?.problemOf(setting.field)}
-        >
-          <input
-            name={setting.field}
-            defaultValue={textOf(setting, values)}
-            placeholder={textOf(setting, defaults) || setting.fallback}
-          />
-        </Field>
-      ))}
-    </div>
-  );
+function settingFields(values: DeviceSettings = {}, defaults: DeviceSettings = {}): FieldSpec[] {
+  return SETTINGS.map((setting) => ({
+    label: setting.label,
+    path: setting.field,
+    hint: "hint" in setting ? setting.hint : undefined,
+    initial: textOf(setting, values),
+    placeholder: textOf(setting, defaults) || setting.fallback,
+  }));
 }
 
 function textOf(setting: Setting, settings: DeviceSettings): string {
@@ -271,11 +176,9 @@ function textOf(setting: Setting, settings: DeviceSettings): string {
 /** Reads the file settings from the form. An empty field becomes `undefined`. */
 function settingsIn(form: TypedForm): object {
   const entries = SETTINGS.map((setting) => {
-    const text = form.text(setting.field);
+    const text = form.text(setting.label);
     if (text === "" || !("empty" in setting)) return [setting.field, text || undefined];
-    return [setting.field, text.toLowerCase() === setting.empty ? [] : wordsIn(text)];
+    return [setting.field, text.toLowerCase() === setting.empty ? [] : form.words(setting.label)];
   });
   return Object.fromEntries(entries);
 }
-
-const wordsIn = (text: string): string[] => text.match(/[^,\s]+/g) ?? [];

@@ -3,10 +3,15 @@ import type { DeviceWithTunnel } from "@arctic/client";
 import { createDeviceKeys } from "@arctic/client/internal";
 import { issuedFileOf } from "@arctic/client/portable";
 import { deviceFile, deviceFileName, reachText } from "@arctic/controlplane";
+import { useState } from "preact/hooks";
+import { change, useReading } from "../api/readings.ts";
 import { type RequestError, request, unchangedSince } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
-import { download, MAX_QR_BYTES, QrCode } from "../parts/device-file.tsx";
+import { download, MAX_QR_BYTES, QrCode, useLeaveQuestion } from "../parts/device-file.tsx";
+import { Folded } from "../parts/folded.tsx";
 import { Card, Refusal } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
+import { hasScope } from "../state/rights.ts";
 
 export interface IssuedFile {
   readonly device: DeviceWithTunnel;
@@ -44,26 +49,36 @@ async function record(device: DeviceWithTunnel): Promise<void> {
     await request("PUT", `/v1/devices/${device.name}/file`, { body: issuedFileOf(device) });
 }
 
-/** @param recordsDownload whether a download counts as handing the file over */
-export function HandOver({
-  issued,
-  recordsDownload,
-}: {
+interface HandOverProps {
+  readonly state: State;
   readonly issued: IssuedFile;
-  readonly recordsDownload?: boolean;
-}) {
-  const { device, privateKey, recordRefusal } = issued;
+  onDone(): void;
+}
+
+/** The file follows the device with this key, also through a rename. */
+export function HandOver({ state, issued, onDone }: HandOverProps) {
+  const { privateKey, recordRefusal } = issued;
+  const { public_key } = issued.device;
+  const name = state.devices.find((one) => one.public_key === public_key)?.name;
+  const { last } = useReading(["device", name], () => request("GET", `/v1/devices/${name}`), {
+    isEnabled: name !== undefined,
+  });
+  const device = last?.public_key === public_key ? last : issued.device;
+  const [isSaved, setSaved] = useState(false);
   const { refusal, run } = useAction<void>();
+  useLeaveQuestion(privateKey !== undefined && name !== undefined && !isSaved);
   const file = deviceFile(device, privateKey);
   const fileName = deviceFileName(device.name);
   const warnings = (device.file_status?.warnings ?? []).map(({ message }) => message);
   const unrecorded = recordRefusal ? [`Arctic cannot tell when this file is outdated: ${recordRefusal.message}`] : [];
   const save = (text: string): void => {
     download(fileName, text);
-    if (recordsDownload) run(() => record(device));
+    setSaved(true);
+    if (hasScope(state, "access.write") && device.person === undefined) run(() => change(() => record(device)));
   };
   return (
     <Card title={`WireGuard file for ${device.name}`}>
+      {name === undefined && <p class="reason">No device has this file's key now, so the file does not work.</p>}
       <Faults lines={[...warnings, ...unrecorded]} />
       <p>{device.problem ?? reachText(device)}</p>
       {file !== undefined && (
@@ -75,14 +90,19 @@ export function HandOver({
               ? "Only the device has its private key. Add its PrivateKey line to this file."
               : "Scan or save it now. The private key is stored nowhere else, and is not shown again."}
           </p>
-          <div class="actions">
-            <button type="button" class="primary" onClick={() => save(file)}>
-              Download {fileName}
-            </button>
-          </div>
-          <Refusal error={refusal} />
         </>
       )}
+      <div class="actions">
+        {file !== undefined && (
+          <button type="button" class="primary" onClick={() => save(file)}>
+            Download {fileName}
+          </button>
+        )}
+        <button type="button" onClick={onDone}>
+          Done
+        </button>
+      </div>
+      <Refusal error={refusal} />
     </Card>
   );
 }
@@ -90,12 +110,16 @@ export function HandOver({
 export function Faults({ lines }: { readonly lines: readonly string[] }) {
   if (lines.length === 0) return null;
   return (
-    <ul class="problems" aria-label="Warnings">
-      {lines.map((line) => (
-        <li key={line} class="warning">
-          Warning: {line}
-        </li>
-      ))}
-    </ul>
+    <Folded items={lines}>
+      {(some) => (
+        <ul class="problems" aria-label="Warnings">
+          {some.map((line) => (
+            <li key={line} class="warning">
+              Warning: {line}
+            </li>
+          ))}
+        </ul>
+      )}
+    </Folded>
   );
 }

@@ -1,14 +1,15 @@
 /** The page that lists all devices, and shows which are connected and which need a new file. */
 import type { Device, DeviceState } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
+import { lansBehind } from "@arctic/core/access";
 import { Confirm } from "../parts/confirm.tsx";
+import { Folded } from "../parts/folded.tsx";
 import { List } from "../parts/list.tsx";
 import { type Column, Refusal } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 import { deletion } from "./device.tsx";
-import { Faults } from "./hand-over.tsx";
 import {
   Connection,
   connectionWord,
@@ -21,33 +22,33 @@ import {
 
 export function DevicesPage({ state }: { readonly state: State }) {
   const { devices, peers } = state;
-  const { stateByName, refusal } = useDeviceStates(devices);
+  const { stateByName, refusal } = useDeviceStates();
   const mayWrite = hasScope(state, "access.write");
   const deleteButton = (device: Device) => <Confirm verb="Delete" ask={() => deletion(state, device)} />;
   const columns: Column<Device>[] = [
     {
       head: "Name",
       cell: (device) => <Name device={device} />,
-      text: ({ name, person, description }) => [name, person?.name, description].join(" "),
+      text: ({ name, person, description, problem }) => [name, person?.name, description, problem].join(" "),
       sortKey: ({ name }) => name,
     },
     {
-      head: "Last handshake",
-      cell: ({ name }) => <Connection state={stateByName.get(name)} />,
+      head: "Connection",
+      isState: true,
+      cell: (device) => <Connection device={device} state={stateByName.get(device.name)} />,
       text: ({ name }) => connectionWord(stateByName.get(name)),
       sortKey: ({ name }) => handshakeOf(stateByName.get(name)),
     },
-    { head: "File", cell: (device) => <FileBadge device={device} />, text: fileWord, isExtra: true },
-    { head: "Address", cell: ({ address }) => address, isExtra: true },
-    { head: "Gateway", cell: ({ peer_id }) => nameOf(peers, peer_id), isExtra: true },
-    { head: "Groups", cell: ({ groups }) => groups.join(", "), isExtra: true },
+    { head: "File", cell: (device) => <FileBadge device={device} />, text: fileWord },
+    { head: "Address", cell: (device) => [device.address, ...lansBehind(device)].join(", ") },
+    { head: "Gateway", cell: ({ peer_id }) => nameOf(peers, peer_id) },
+    { head: "Groups", cell: ({ groups }) => groups.join(", ") },
     {
       head: "Expires",
       cell: expiryText,
       sortKey: ({ expires_at }) => expires_at,
-      isExtra: true,
     },
-    ...(mayWrite ? [{ head: "Change", cell: deleteButton, isExtra: true }] : []),
+    ...(mayWrite ? [{ head: "Change", cell: deleteButton }] : []),
   ];
   return (
     <>
@@ -65,7 +66,7 @@ export function DevicesPage({ state }: { readonly state: State }) {
         </div>
       </div>
       <Refusal error={refusal} />
-      <Faults lines={summaryOf(devices, [...stateByName.values()])} />
+      <Warnings warnings={warningsOf(devices, [...stateByName.values()])} />
       {devices.length === 0 ? (
         <p class="empty">There are no devices yet. Laptops, phones and routers join with WireGuard's own app.</p>
       ) : (
@@ -86,29 +87,41 @@ function Name({ device: { name, person, description, problem } }: { readonly dev
   );
 }
 
-/**
- * Returns one line for each gateway that cannot be queried, one for the outdated files, and one for each distinct
- * warning.
- */
-function summaryOf(devices: readonly Device[], states: readonly DeviceState[]): string[] {
-  const unknown = states.flatMap((state) => (state.code === "unknown" ? state : []));
-  const byGateway = Map.groupBy(unknown, ({ facts }) => facts.gateway);
-  const outdated = devices.filter(({ file_status, person }) => file_status?.state === "outdated" && !person);
-  const warnings = devices.flatMap(({ name, file_status }) =>
-    (file_status?.warnings ?? []).map(({ message }) => ({ name, message })),
+/** A text, and the devices that it concerns. */
+type Warning = readonly [text: string, devices: readonly string[]];
+
+const NAMES_SHOWN = 3;
+
+function Warnings({ warnings }: { readonly warnings: readonly Warning[] }) {
+  if (warnings.length === 0) return null;
+  return (
+    <ul class="problems" aria-label="Warnings">
+      {warnings.map(([text, names]) => (
+        <li key={text} class="warning">
+          {`Warning for ${countText(names.length, "device")}: ${text}`}
+          <Folded items={names} shown={NAMES_SHOWN}>
+            {(some) => <span class="hint">{some.join(", ")}</span>}
+          </Folded>
+        </li>
+      ))}
+    </ul>
   );
-  const byMessage = Map.groupBy(warnings, ({ message }) => message);
-  return [
-    ...[...byGateway.values()].map(([first, ...others]) => {
-      const more = others.length === 0 ? "" : ` This also affects ${countText(others.length, "other device")}.`;
-      return `${first?.text}.${more}`;
-    }),
-    ...(outdated.length === 0 ? [] : [`${namesOf(outdated)}: the file is outdated. Hand over a new one.`]),
-    ...[...byMessage].map(([message, named]) => `${namesOf(named)}: ${message}`),
-  ];
 }
 
-function namesOf(items: readonly { readonly name: string }[]): string {
-  const names = items.slice(0, 3).map(({ name }) => name);
-  return items.length > 3 ? `${names.join(", ")} and ${items.length - 3} more` : names.join(", ");
+/** Returns one warning for each gateway that cannot be queried, for each reason of outdated files, and for each other text. */
+function warningsOf(devices: readonly Device[], states: readonly DeviceState[]): Warning[] {
+  const unknown = states.flatMap(({ code, device, facts }) =>
+    code === "unknown"
+      ? { name: device, text: `the gateway ${facts.gateway} cannot be asked, so the connection is unknown.` }
+      : [],
+  );
+  const ofFiles = devices.flatMap(({ name, file_status, person }) => {
+    const { reasons = [], warnings = [] } = file_status ?? {};
+    const outdated = person
+      ? []
+      : reasons.map(({ message }) => `the file is outdated: ${message}. Hand over a new one.`);
+    return [...outdated, ...warnings.map(({ message }) => message)].map((text) => ({ name, text }));
+  });
+  const byText = Map.groupBy([...unknown, ...ofFiles], ({ text }) => text);
+  return [...byText].map(([text, concerned]) => [text, concerned.map(({ name }) => name)]);
 }

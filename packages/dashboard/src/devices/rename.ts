@@ -4,10 +4,9 @@ import { countText } from "@arctic/client/portable";
 import { deviceRenaming, rulesNamingDevice } from "@arctic/controlplane";
 import { readName } from "@arctic/core/access";
 import { fieldsOf, POLICY_FIELDS } from "@arctic/core/internal";
-import { RequestError, request } from "../api/request.ts";
+import { mistakeAt, readPages, request } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
-import { readCurrentState } from "../state/live.ts";
-import type { State } from "../state/store.ts";
+import type { State } from "../state/cluster.ts";
 
 /** Renames a device, and the rules that name it, in one change set, as `arctic devices update --name` does. */
 export function renaming(state: State, device: Device): Question {
@@ -21,25 +20,19 @@ export function renaming(state: State, device: Device): Question {
     noteLabel: "New name",
     act: async (typed) => {
       const name = newName(typed, device);
-      const current = await readCurrentState();
-      const changes = deviceRenaming(current.rules, device, name, fieldsOf(POLICY_FIELDS.device, device));
+      const rules = await readPages("/v1/access/rules", "rules");
+      const changes = deviceRenaming(rules, device, name, fieldsOf(POLICY_FIELDS.device, device));
       await request("POST", "/v1/access/changes", {
         headers: { "x-arctic-batch": createBatch("rename") },
         body: { changes },
       });
-      await readCurrentState();
-      location.hash = `#/devices/show/${name}`;
     },
   };
 }
 
 function newName(typed: string, device: Device): string {
   const name = readName(typed);
-  if (!name.ok) throw refusal(`New name: "${typed}" ${name.problem}`);
-  if (name.value === device.name) throw refusal("The device already has this name.");
+  if (!name.ok) throw mistakeAt("New name", `"${typed}" ${name.problem}`);
+  if (name.value === device.name) throw mistakeAt("New name", "The device already has this name.");
   return name.value;
-}
-
-function refusal(message: string): RequestError {
-  return new RequestError(0, "INVALID_REQUEST", message);
 }

@@ -2,45 +2,23 @@
 import type { Device, DeviceState } from "@arctic/client";
 import { agoText } from "@arctic/client/portable";
 import { isSuspended } from "@arctic/core/access";
-import { useEffect, useState } from "preact/hooks";
-import { type RequestError, readPages } from "../api/request.ts";
+import { useReading } from "../api/readings.ts";
+import { readPages } from "../api/request.ts";
 import { timeText } from "../parts/format.ts";
 import { StateBadge } from "../parts/parts.tsx";
 
-/** The states are polled, because no event reports a handshake. */
 const ASK_EVERY_MS = 5_000;
 
 interface DeviceStates {
   readonly stateByName: ReadonlyMap<string, DeviceState>;
-  readonly refusal?: RequestError;
+  readonly refusal: Error | undefined;
 }
 
-/** Polls the device states while the page is visible, and immediately after a device changes. */
-export function useDeviceStates(devices: readonly Device[], everyMs: number = ASK_EVERY_MS): DeviceStates {
-  const [states, setStates] = useState<DeviceStates>({ stateByName: new Map() });
-  useEffect(() => {
-    let isCurrent = true;
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const ask = async () => {
-      const next = document.hidden || devices.length === 0 ? undefined : await readStates();
-      if (!isCurrent) return;
-      if (next !== undefined) setStates(next);
-      timer = setTimeout(ask, everyMs);
-    };
-    void ask();
-    return () => {
-      isCurrent = false;
-      clearTimeout(timer);
-    };
-  }, [devices.map(({ etag }) => etag).join()]);
-  return states;
-}
-
-function readStates(): Promise<DeviceStates> {
-  return readPages("/v1/access/device-states?enrolled=true", "states").then(
-    (states) => ({ stateByName: new Map(states.map((state) => [state.device, state])) }),
-    (refusal: RequestError) => ({ stateByName: new Map(), refusal }),
-  );
+/** The agent asks every gateway that has devices. */
+export function useDeviceStates(): DeviceStates {
+  const read = () => readPages("/v1/access/device-states?enrolled=true", "states");
+  const { value = [], refusal } = useReading(["device-states"], read, { source: "remote", everyMs: ASK_EVERY_MS });
+  return { stateByName: new Map(value.map((state) => [state.device, state])), refusal };
 }
 
 const CONNECTION_WORDS: Readonly<Record<DeviceState["code"], string>> = {
@@ -66,9 +44,13 @@ export function expiryText(device: Device): string | undefined {
 export const handshakeOf = (state: DeviceState | undefined): string | undefined =>
   state !== undefined && "handshake_at" in state.facts ? state.facts.handshake_at : undefined;
 
-export function Connection({ state }: { readonly state: DeviceState | undefined }) {
+export function Connection({ device, state }: { readonly device: Device; readonly state: DeviceState | undefined }) {
   if (state === undefined) return null;
-  const at = handshakeOf(state);
+  // The time belongs to the word before it.
+  const at =
+    state.code === "expired"
+      ? (device.suspension?.changed_at ?? (isSuspended(device) ? undefined : device.expires_at))
+      : handshakeOf(state);
   return (
     <span title={state.text}>
       <StateBadge state={connectionWord(state)} />{" "}

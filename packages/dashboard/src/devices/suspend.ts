@@ -2,9 +2,9 @@
 import type { Device, PolicyChange } from "@arctic/client";
 import { expiryChange } from "@arctic/controlplane";
 import { SUSPENDED_EXPIRY } from "@arctic/core/access";
-import { RequestError, request } from "../api/request.ts";
-import { effectsOf } from "../edit/effects.tsx";
-import { expiryFrom } from "../edit/expiry-field.tsx";
+import { mistakeAt, request } from "../api/request.ts";
+import { effectsOf } from "../edit/effects.ts";
+import { expiryFrom } from "../edit/expiry-field.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
 
@@ -15,7 +15,7 @@ export async function suspension({ name }: Device, notes: readonly string[]): Pr
     lines: [
       "Its connections end. It keeps its key and its rules, so its file works again when you resume it.",
       ...notes,
-      ...(await effectsOf(change)),
+      ...(await effectsOf([change])),
     ],
     act: () => send(change),
   };
@@ -27,7 +27,11 @@ export async function resumption(device: Device): Promise<Question> {
   const { expires_at } = device.suspension ?? device;
   if (expires_at !== SUSPENDED_EXPIRY) {
     const expiry = expires_at === undefined ? "" : `, until ${timeText(expires_at)}`;
-    return { title, lines: [`Its file works again${expiry}.`, ...(await effectsOf(change))], act: () => send(change) };
+    return {
+      title,
+      lines: [`Its file works again${expiry}.`, ...(await effectsOf([change]))],
+      act: () => send(change),
+    };
   }
   // This suspension has replaced the expiry. An empty answer is refused, so that a temporary device does not become permanent.
   return {
@@ -35,7 +39,7 @@ export async function resumption(device: Device): Promise<Question> {
     lines: ["Its file works again. The history shows its previous expiry."],
     noteLabel: "Expires, such as 30d, 2027-03-31 or never",
     act: async (typed) => {
-      if (typed === "") throw new RequestError(0, "INVALID_REQUEST", "Expires: enter a time, or never.");
+      if (typed === "") throw mistakeAt("Expires", "Enter a time, or never.");
       await send(expiryChange(device, expiryFrom(typed, "device")), change);
     },
   };

@@ -1,9 +1,10 @@
 /** The values with which forms start. Pure. */
+import type { Report } from "@arctic/client";
 import { ALL, overlaps } from "@arctic/core/access";
 import { formatCidr, networkOf, parseCidr } from "@arctic/core/cidr";
 import { nameLike } from "@arctic/core/internal";
 import { isContainerBridge } from "@arctic/core/internal/base";
-import type { State } from "../state/store.ts";
+import type { State } from "../state/cluster.ts";
 
 const PRIVATE_IPV4 = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/;
 
@@ -24,12 +25,12 @@ export function gatewayForNetwork({ peers, networks }: State): string {
   return (unused ?? peers.find(({ is_local }) => is_local))?.id ?? "";
 }
 
-/** Returns a private network to which the gateway is attached, and that is not one of its networks yet. */
-export function unusedLanOf({ reportByPeer, networks }: State, gateway: string): string | undefined {
+/** Returns a private network to which the reporting gateway is attached, and that is not one of its networks yet. */
+export function unusedLanOf({ networks }: State, report: Report | undefined): string | undefined {
   const used = networks.flatMap(({ cidr, peer_ids }) =>
-    peer_ids.some((id) => id === gateway) ? (parseCidr(cidr) ?? []) : [],
+    peer_ids.some((id) => id === report?.peer_id) ? (parseCidr(cidr) ?? []) : [],
   );
-  const { networks: attached = [], uplinks = [] } = reportByPeer.get(gateway) ?? {};
+  const { networks: attached = [], uplinks = [] } = report ?? {};
   const lan = attached
     .filter(({ link }) => !isContainerBridge(link) && !uplinks.some(({ name }) => name === link))
     .flatMap(({ cidr }) => (PRIVATE_IPV4.test(cidr) ? (networkOf(cidr) ?? []) : []))

@@ -5,6 +5,7 @@ import {
   blocksOf,
   changesOf,
   changesSince,
+  clusterDomainIn,
   detailsOf,
   entriesOf,
   findGap,
@@ -24,19 +25,17 @@ import {
 import { RequestError, readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
-import { readCurrentState } from "../state/live.ts";
-import { effectsAfter } from "./effects.tsx";
-
-const SHOWN_EFFECTS = 10;
+import { readPolicy } from "../state/cluster.ts";
+import { effectsOf } from "./effects.ts";
 
 /** Plans to undo an entry of the history and all later ones, as `arctic rollback` does. */
-export async function rollbackTo(entry: HistoryEntry, history: History): Promise<Question> {
-  // The page reads the history separately, so its lists may not contain the history's latest change yet.
-  const state = await readCurrentState();
-  // Fetch the peers again. The page's own list omits revoked peers, whose services must not be restored.
-  const [peers, access, revokedKeys, { failovers }, devicePage, { delegation }, people] = await Promise.all([
+export async function rollbackTo(entryId: string, history: History): Promise<Question> {
+  const entry = entriesOf(history.changes).find(({ id }) => id === entryId) as HistoryEntry;
+  // The page's lists may lack the history's latest change. They also omit revoked peers, whose services must not return.
+  const [state, services, peers, revokedKeys, { failovers }, devicePage, { delegation }, people] = await Promise.all([
+    readPolicy(),
+    readPages("/v1/services", "services"),
     readPages("/v1/peers", "peers"),
-    request("GET", "/v1/access"),
     readPages("/v1/access/revoked-keys", "revoked_keys"),
     request("GET", "/v1/failovers"),
     request("GET", "/v1/devices?limit=1"),
@@ -50,8 +49,8 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
     return { title: "This peer's history has a gap", lines, act: undefined };
   }
   const deviceRange = devicePage.is_range_set ? devicePage.range : undefined;
-  const policy = stateOf({ ...state, failovers, deviceRange, delegation, blocks: blocksOf(people) }, access);
-  const present = withMembers(policy, { ...state, peers, access });
+  const policy = stateOf({ ...state, failovers, deviceRange, delegation, blocks: blocksOf(people) }, state.access);
+  const present = withMembers(policy, { ...state, peers, services });
   const { steps, notes, warnings } = rollbackPlan(changes, present, { revokedKeys, target: entry.id });
   const set = changesOf(steps);
   const entries = entriesOf(changes);
@@ -65,23 +64,42 @@ export async function rollbackTo(entry: HistoryEntry, history: History): Promise
     for (const step of steps.filter((one) => !isPolicyStep(one) && !first.includes(one)))
       await sendUndoing(step, batch, undo);
   };
-  const effects = set.length === 0 ? [] : await effectsAfter(plannedServices(steps), set);
-  const details = detailsOf(steps, present);
+  const effects = set.length === 0 ? [] : await effectsOf(set, { services: plannedServices(steps) });
+  const details = detailsOf(steps.map(withoutKey), present);
   const granting = details.filter(({ grants_access }) => grants_access);
   return {
     title: steps.length === 0 ? "There is nothing to undo" : "Undo this change and all later ones?",
     lines: [
       ...(steps.length === 0 ? [] : summaryOf(entries, entry, steps, granting.length)),
-      ...warnings.map((warning) => `Warning: ${warning}`),
-      ...notes,
-      ...effects.slice(0, SHOWN_EFFECTS),
-      ...(effects.length > SHOWN_EFFECTS ? [`and ${effects.length - SHOWN_EFFECTS} more effects`] : []),
+      warnings.map((warning) => `Warning: ${warning}`),
+      steps.flatMap(keyWarningOf),
+      notes,
+      ...effects,
     ],
     steps: [...granting, ...details.filter(({ grants_access }) => !grants_access)].map(({ text, grants_access }) =>
       withGrantMark(text, grants_access),
     ),
     act: steps.length === 0 ? undefined : act,
   };
+}
+
+/** A deleted or restored device is known by its name. Its key would only fill the dialog. */
+function withoutKey(step: Step): Step {
+  const { present, wanted } = step;
+  if (present !== undefined && wanted !== undefined) return step;
+  return {
+    ...step,
+    present: present && { ...present, settings: { ...present.settings, public_key: undefined } },
+    wanted: wanted && { ...wanted, public_key: undefined },
+  };
+}
+
+function keyWarningOf({ type, present, wanted }: Step): string[] {
+  if (type !== "device" || wanted !== undefined) return [];
+  const { name } = present?.settings ?? {};
+  return [
+    `Warning: this revokes the key of ${name}. A second rollback may not restore it: the device then needs a new file.`,
+  ];
 }
 
 /** Counts the steps by their effect, such as `Deletes 2 rules and 1 device.` */
@@ -92,8 +110,10 @@ function summaryOf(
   grantCount: number,
 ): string[] {
   const authors = new Intl.ListFormat("en-GB").format(new Set(entries.map(({ by_name }) => by_name)));
-  const stepsByVerb = Map.groupBy(steps, ({ present, wanted }) =>
-    present === undefined ? "Restores" : wanted === undefined ? "Deletes" : "Changes",
+  const domain = steps.find(({ type }) => type === "cluster_domain");
+  const stepsByVerb = Map.groupBy(
+    steps.filter((step) => step !== domain),
+    ({ present, wanted }) => (present === undefined ? "Restores" : wanted === undefined ? "Deletes" : "Changes"),
   );
   const effects = [...stepsByVerb].map(([verb, some]) => {
     const subjects = [...Map.groupBy(some, ({ type }) => type)].map(
@@ -104,6 +124,7 @@ function summaryOf(
   return [
     `Undoes ${countText(entries.length, "change")}, made since ${timeText(at)} by ${authors}.`,
     ...effects,
+    ...(domain === undefined ? [] : [`The cluster domain becomes ${clusterDomainIn(domain.wanted)}.`]),
     grantCount === 0
       ? "No step grants access."
       : `${countText(grantCount, "step")} ${grantCount === 1 ? "grants" : "grant"} access.`,

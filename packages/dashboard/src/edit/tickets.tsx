@@ -1,17 +1,20 @@
 import type { ListedTicket } from "@arctic/client";
-import { useEffect, useState } from "preact/hooks";
-import { request } from "../api/request.ts";
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import { OFTEN_MS, useReading } from "../api/readings.ts";
+import { readPages, request } from "../api/request.ts";
 import { Confirm } from "../parts/confirm.tsx";
-import { Card, Table } from "../parts/parts.tsx";
+import { timeText } from "../parts/format.ts";
+import { Card, Refusal, Table } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
+import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
+
+const readTickets = async (): Promise<ListedTicket[]> => (await request("GET", "/v1/tickets")).tickets;
 
 /** Lists the tickets that are open. Renders nothing if there are none. */
 export function OpenTickets({ state }: { readonly state: State }) {
-  const [tickets, setTickets] = useState<readonly ListedTicket[]>([]);
-  const read = async () => setTickets((await request("GET", "/v1/tickets")).tickets);
-  // Ignore errors. Another part of the page reports it if the agent does not answer.
-  useEffect(() => void read().catch(() => undefined), [state.revision]);
+  const { value: tickets = [] } = useReading(["tickets"], readTickets, { everyMs: OFTEN_MS });
   const waiting = (id: string) =>
     state.networks.flatMap(({ name, peer_ids }) => (peer_ids.every((one) => one === id) ? name : []));
   const purposeOf = ({ type, id, name = id, uses, uses_left }: ListedTicket) => {
@@ -26,9 +29,9 @@ export function OpenTickets({ state }: { readonly state: State }) {
     lines: [
       "The ticket can then no longer be used.",
       ...(ticket.uses === undefined ? [] : ["The hosts that have joined with it stay."]),
-      ...waiting(ticket.id).map((name) => `Deletes the network ${name}.`),
+      waiting(ticket.id).map((name) => `Deletes the network ${name}.`),
     ],
-    act: () => request("DELETE", `/v1/tickets/${ticket.id}`).then(read),
+    act: () => request("DELETE", `/v1/tickets/${ticket.id}`),
   });
   if (tickets.length === 0) return null;
   return (
@@ -39,7 +42,8 @@ export function OpenTickets({ state }: { readonly state: State }) {
         keyOf={({ id }) => id}
         columns={[
           { head: "For", cell: purposeOf },
-          { head: "Expires", cell: expiryOf },
+          { head: "Issued by", cell: ({ issued_by }) => nameOf(state.peers, issued_by) },
+          { head: "Expires", cell: ({ expires_at }) => timeText(expires_at) },
           {
             head: "Change",
             cell: (ticket) => mayWithdraw(ticket) && <Confirm verb="Withdraw" ask={() => question(ticket)} />,
@@ -50,10 +54,44 @@ export function OpenTickets({ state }: { readonly state: State }) {
   );
 }
 
-/** Only a shared ticket can last longer than an hour, so only its expiry has a date. */
-function expiryOf({ expires_at, uses }: ListedTicket): string {
-  const expiry = new Date(expires_at);
-  return uses === undefined ? expiry.toLocaleTimeString() : expiry.toLocaleString();
+interface OpenTicketProps {
+  readonly heading: string;
+  readonly title: string;
+  readonly id: string;
+  /** How to use the ticket. */
+  readonly children: ComponentChildren;
+}
+
+/** The page for a new ticket. It shows the ticket while it is open, and then what became of it. */
+export function OpenTicket({ heading, title, id, children }: OpenTicketProps) {
+  // A ticket stays open until its host has a record, so reading the peers last leaves no gap.
+  const read = async () => {
+    if ((await readTickets()).some((ticket) => ticket.id === id)) return { isOpen: true };
+    return {
+      isOpen: false,
+      joined: (await readPages("/v1/peers", "peers")).find((peer) => peer.id === id && peer.name),
+    };
+  };
+  const { last: { isOpen = true, joined } = {}, refusal } = useReading(["ticket", id], read, { everyMs: OFTEN_MS });
+  return (
+    <>
+      <div class="page-head">
+        <h1>{heading}</h1>
+      </div>
+      <Refusal error={refusal} />
+      <div aria-live="polite">
+        <Card title={isOpen ? title : joined ? "Done" : "The ticket has ended"}>
+          {isOpen && children}
+          {joined && (
+            <p>
+              <a href={`#/peers/${id}`}>{joined.name}</a> has joined the cluster.
+            </p>
+          )}
+          {!isOpen && !joined && <p>It was withdrawn, is used up or has expired, so it admits no further host.</p>}
+        </Card>
+      </div>
+    </>
+  );
 }
 
 /** Shows a ticket, or the command that has it, with a button that copies it. */

@@ -4,14 +4,17 @@ import type { Peer } from "@arctic/client";
 import { countText, rateText } from "@arctic/client/portable";
 import {
   type AskLinkHistory,
+  type LinkEvent,
   type LinkSurvey,
   linkEventsOf,
   type SurveyedLink,
   secondsText,
   surveyLinks,
 } from "@arctic/controlplane";
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
+import { useReading } from "../api/readings.ts";
 import { request } from "../api/request.ts";
+import { Folded } from "../parts/folded.tsx";
 import { lossText, millisText, timeText } from "../parts/format.ts";
 import { Card, Table } from "../parts/parts.tsx";
 import { HistoryCharts } from "./history-charts.tsx";
@@ -32,16 +35,12 @@ const ask: AskLinkHistory = (gateway, query) => {
   return request("GET", `/v1/link-history?${new URLSearchParams(given)}`, { peer: gateway });
 };
 
-/**
- * Queries the gateways when the card opens and when the user changes the period. It does not poll, because links may be
- * metered.
- */
 export function LinkHistoryCard({ peer, peers }: { readonly peer: Peer; readonly peers: readonly Peer[] }) {
   const [wanted, setWanted] = useState({ hours: 24, asksAll: false });
   const [selectedKey, setSelectedKey] = useState<string>();
-  const survey = useAnswer(wanted, () =>
-    surveyLinks(peer, peers, { since: `${wanted.hours}h` }, ask, wanted.asksAll ? peers.length : undefined),
-  );
+  const read = () =>
+    surveyLinks(peer, peers, { since: `${wanted.hours}h` }, ask, wanted.asksAll ? peers.length : undefined);
+  const { value: survey } = useReading(["links", peer.id, peer.is_down, wanted], read, { source: "remote" });
   const selected = survey?.links.find((link) => keyOf(link) === selectedKey) ?? survey?.links[0];
   const controls = (
     <div class="actions link-period">
@@ -56,9 +55,6 @@ export function LinkHistoryCard({ peer, peers }: { readonly peer: Peer; readonly
           </option>
         ))}
       </select>
-      <button type="button" onClick={() => setWanted({ ...wanted })}>
-        Refresh
-      </button>
     </div>
   );
   return (
@@ -103,64 +99,54 @@ function SummaryTable(props: {
       columns={[
         { head: "Link", cell: choice },
         { head: "Round trip", cell: (link) => millisText(link.rtt_ms), isNumber: true },
-        { head: "Worst", cell: (link) => millisText(link.worst_rtt_ms), isNumber: true, isExtra: true },
+        { head: "Worst", cell: (link) => millisText(link.worst_rtt_ms), isNumber: true },
         { head: "Loss", cell: (link) => lossText(link.loss), isNumber: true },
-        { head: "Sent", cell: (link) => rate(link.sent_bps), isNumber: true, isExtra: true },
-        { head: "Received", cell: (link) => rate(link.received_bps), isNumber: true, isExtra: true },
+        { head: "Sent", cell: (link) => rate(link.sent_bps), isNumber: true },
+        { head: "Received", cell: (link) => rate(link.received_bps), isNumber: true },
         {
           head: "Down",
           cell: (link) => (link.outage_count === 0 ? "none" : secondsText(link.down_seconds)),
           isNumber: true,
         },
-        { head: "No data", cell: (link) => secondsText(link.gap_seconds), isNumber: true, isExtra: true },
+        { head: "No data", cell: (link) => secondsText(link.gap_seconds), isNumber: true },
       ]}
     />
   );
 }
 
 function LinkDetails({ link, hours }: { readonly link: SurveyedLink; readonly hours: number }) {
-  const answer = useAnswer(link, () =>
-    ask(link.gateway.id, { since: `${hours}h`, peer_id: link.peer_id, uplink: link.uplink, points: "true" }).catch(
-      (error: Error) => `${link.gateway.name} could not be asked: ${error.message}`,
-    ),
+  const read = () =>
+    ask(link.gateway.id, { since: `${hours}h`, peer_id: link.peer_id, uplink: link.uplink, points: "true" });
+  const { value, refusal } = useReading(["points", keyOf(link), hours], read, { source: "remote" });
+  const events = linkEventsOf([link]);
+  const unlisted = link.outage_count + link.gap_count - events.length;
+  const table = (some: readonly LinkEvent[]) => (
+    <Table
+      caption={`Outages and gaps of ${link.name}`}
+      rows={some}
+      keyOf={({ start }) => start}
+      columns={[
+        { head: "Event", cell: ({ type }) => (type === "gap" ? "no data" : "outage") },
+        { head: "Start", cell: ({ start }) => timeText(start) },
+        { head: "End", cell: ({ end }) => (end === undefined ? "still down" : timeText(end)) },
+        { head: "Length", cell: ({ length }) => length, isNumber: true },
+      ]}
+    />
   );
-  const events = linkEventsOf([link]).slice(0, MAX_EVENTS);
-  const hidden = link.outage_count + link.gap_count - events.length;
   return (
     <>
-      {typeof answer === "string" && <p class="reason">{answer}</p>}
-      {typeof answer === "object" && <HistoryCharts points={answer.links[0]?.points ?? []} until={answer.until} />}
+      {refusal && <p class="reason">{`${link.gateway.name} could not be asked: ${refusal.message}`}</p>}
+      {value && <HistoryCharts points={value.links[0]?.points ?? []} until={value.until} />}
       {events.length > 0 && (
-        <Table
-          caption={`Outages and gaps of ${link.name}`}
-          rows={events}
-          keyOf={({ start }) => start}
-          columns={[
-            { head: "Event", cell: ({ type }) => (type === "gap" ? "no data" : "outage") },
-            { head: "Start", cell: ({ start }) => timeText(start) },
-            { head: "End", cell: ({ end }) => (end === undefined ? "still down" : timeText(end)) },
-            { head: "Length", cell: ({ length }) => length, isNumber: true },
-          ]}
-        />
+        <Folded items={events} shown={MAX_EVENTS}>
+          {table}
+        </Folded>
       )}
-      {hidden > 0 && <p class="hint">{`And ${hidden} earlier.`}</p>}
+      {unlisted > 0 && <p class="hint">{`The gateway lists only the latest ones, and leaves out ${unlisted}.`}</p>}
     </>
   );
 }
 
 function keyOf({ gateway, peer_id, uplink }: SurveyedLink): string {
   return `${gateway.id} ${peer_id ?? uplink}`;
-}
-
-/** Calls `load` whenever `question` changes. Returns `undefined` until the answer to the current question arrives. */
-function useAnswer<T>(question: object, load: () => Promise<T>): T | undefined {
-  const [loaded, setLoaded] = useState<{ readonly question: object; readonly answer: T }>();
-  useEffect(() => {
-    let isWanted = true;
-    void load().then((answer) => isWanted && setLoaded({ question, answer }));
-    return () => {
-      isWanted = false;
-    };
-  }, [question]);
-  return loaded?.question === question ? loaded.answer : undefined;
 }

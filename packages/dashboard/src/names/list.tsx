@@ -2,14 +2,16 @@
 
 import type { Client, ClusterDomain, DnsName, Domain, Server } from "@arctic/client";
 import { selectorsOf } from "@arctic/core/internal";
-import { useEffect, useState } from "preact/hooks";
-import { type RequestError, readPages, request } from "../api/request.ts";
+import { useState } from "preact/hooks";
+import { useReading } from "../api/readings.ts";
+import { readPages, request } from "../api/request.ts";
+import { PolicyButtons } from "../edit/policy.tsx";
+import { Problems } from "../parts/finding.tsx";
 import { Folded } from "../parts/folded.tsx";
 import { List, SearchField, searchWordsOf } from "../parts/list.tsx";
 import { Card, type Column, DescriptionList, NAME_COLUMN, Refusal } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
-import { NameButtons } from "./forms.tsx";
 
 /** The faults of a server or a domain are shown in its row instead. */
 const RESOLVER_PROBLEMS: readonly string[] = [
@@ -23,7 +25,7 @@ const RESOLVER_PROBLEMS: readonly string[] = [
 
 export function NamesPage({ state, clusterDomain }: { readonly state: State; readonly clusterDomain: ClusterDomain }) {
   const { servers, domains, overview } = state;
-  const { hosts, resolvers, refusal } = useHosts(state);
+  const { value: { hosts, resolvers } = {}, refusal } = useReading(["names"], readHosts);
   const [search, setSearch] = useState("");
   const mayWrite = hasScope(state, "access.write");
   const buttons = mayWrite ? [{ head: "Change", cell: (item: Server | Domain) => <NameButtons item={item} /> }] : [];
@@ -44,19 +46,7 @@ export function NamesPage({ state, clusterDomain }: { readonly state: State; rea
         )}
       </div>
       <Refusal error={refusal} />
-      {problems.length > 0 && (
-        <Folded items={problems}>
-          {(some) => (
-            <ul class="problems" aria-label="Resolver problems">
-              {some.map(({ text, severity }) => (
-                <li key={text} class={severity}>
-                  {text}
-                </li>
-              ))}
-            </ul>
-          )}
-        </Folded>
-      )}
+      <Problems problems={problems} />
       <Card
         title="Cluster domain"
         side={
@@ -70,7 +60,7 @@ export function NamesPage({ state, clusterDomain }: { readonly state: State; rea
         <DescriptionList
           rows={[
             ["Domain", clusterDomain.domain],
-            ["Resolvers", resolvers && resolversText(resolvers)],
+            ["Resolvers", resolvers && <Resolvers resolvers={resolvers} />],
           ]}
         />
       </Card>
@@ -83,7 +73,10 @@ export function NamesPage({ state, clusterDomain }: { readonly state: State; rea
         columns={[
           { ...NAME_COLUMN, text: (server) => `${NAME_COLUMN.text?.(server)} ${server.full_name}` },
           { head: "Addresses", cell: ({ addresses }) => addresses.join(", ") },
-          { head: "Rules", cell: ({ name }) => rulesNaming(state, name), isExtra: true },
+          ...(servers.some(({ aliases }) => aliases?.length)
+            ? [{ head: "Aliases", cell: ({ aliases }: Server) => aliases?.join(", ") }]
+            : []),
+          { head: "Rules", cell: ({ name }) => rulesNaming(state, name) },
           ...buttons,
         ]}
       />
@@ -107,7 +100,7 @@ export function NamesPage({ state, clusterDomain }: { readonly state: State; rea
           empty="Gateways and devices get their names automatically."
           columns={[
             { head: "Name", cell: ({ full_name }) => full_name },
-            { head: "Type", cell: ({ type }) => type, isExtra: true },
+            { head: "Type", cell: ({ type, person }) => (person === undefined ? type : `${type} of ${person}`) },
             { head: "Addresses", cell: ({ addresses }) => addresses.join(", ") },
           ]}
         />
@@ -141,6 +134,18 @@ function NameCard<Item extends Pick<DnsName, "name" | "problem">>(props: NameCar
   );
 }
 
+function NameButtons({ item }: { readonly item: Server | Domain }) {
+  if ("addresses" in item)
+    return <PolicyButtons type="server" item={item} note={`${item.full_name} stops resolving.`} />;
+  return (
+    <PolicyButtons
+      type="domain"
+      item={item}
+      note={`Queries for ${item.name} go to each gateway's upstream resolvers.`}
+    />
+  );
+}
+
 function rulesNaming({ rules }: State, server: string): string {
   const naming = rules.filter((rule) => selectorsOf(rule).includes(server));
   return naming.map(({ name }) => name).join(", ");
@@ -148,39 +153,21 @@ function rulesNaming({ rules }: State, server: string): string {
 
 type NamesReply = Awaited<ReturnType<Client["listNames"]>>;
 
-const RESOLVERS_SHOWN = 12;
-
-function resolversText(resolvers: NamesReply["resolvers"]): string {
+function Resolvers({ resolvers }: Pick<NamesReply, "resolvers">) {
   if (resolvers.length === 0)
     return "None. The gateways start their resolvers once you name a server or forward a domain.";
   const texts = resolvers.map(({ name, addresses }) => `${name} (${addresses.join(", ") || "only for its devices"})`);
-  const more = texts.length > RESOLVERS_SHOWN ? ` and ${texts.length - RESOLVERS_SHOWN} more` : "";
-  return texts.slice(0, RESOLVERS_SHOWN).join(", ") + more;
+  return <Folded items={texts}>{(some) => some.join(", ")}</Folded>;
 }
 
-interface Hosts {
-  readonly hosts?: readonly DnsName[];
-  readonly resolvers?: NamesReply["resolvers"];
-  readonly refusal?: RequestError;
-}
-
-/** Reads the names of gateways and devices, and the resolvers, whenever the servers have been read. */
-function useHosts({ servers }: State): Hosts {
-  const [answer, setAnswer] = useState<Hosts>({});
-  useEffect(() => {
-    let isLatest = true;
-    void Promise.all([request("GET", "/v1/names?limit=1"), readPages("/v1/names", "names")])
-      .then(
-        ([{ resolvers }, names]) => ({
-          resolvers,
-          hosts: ["gateway", "device"].flatMap((type) => names.filter((one) => one.type === type)),
-        }),
-        (refusal: RequestError) => ({ refusal }),
-      )
-      .then((next) => isLatest && setAnswer(next));
-    return () => {
-      isLatest = false;
-    };
-  }, [servers]);
-  return answer;
+/** Reads the names of gateways and devices, and the resolvers. */
+async function readHosts(): Promise<{
+  readonly hosts: readonly DnsName[];
+  readonly resolvers: NamesReply["resolvers"];
+}> {
+  const [{ resolvers }, names] = await Promise.all([
+    request("GET", "/v1/names?limit=1"),
+    readPages("/v1/names", "names"),
+  ]);
+  return { resolvers, hosts: ["gateway", "device"].flatMap((type) => names.filter((one) => one.type === type)) };
 }

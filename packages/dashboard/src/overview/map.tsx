@@ -41,12 +41,18 @@ export function ClusterMap({
     const via = positionById.get(path.relay_id ?? "");
     return from === undefined || to === undefined ? [] : { key: ends.join(" "), from, to, via, path };
   });
+  const labels = width > 560 ? placeLabels(lines, positions) : [];
   return (
     <figure class="map" ref={frame} aria-label="Map of the sites">
       {/* biome-ignore lint/a11y/noSvgWithoutTitle: the figure has a label, and each site and path its own. */}
       <svg width={width} height={height}>
         {lines.map(({ key, ...line }) => (
-          <Line key={key} {...line} hasText={width > 560} />
+          <Line key={key} {...line} />
+        ))}
+        {labels.map(({ x, y, text }) => (
+          <text key={`${x} ${y}`} class="path-label" x={x} y={y} text-anchor="middle" dominant-baseline="middle">
+            {text}
+          </text>
         ))}
         {positions.map((position) => (
           <SiteMark key={position.site.id} position={position} />
@@ -67,15 +73,11 @@ interface LineProps {
   /** The relay. A relayed path is dotted, and bends towards its relay. */
   readonly via: Position | undefined;
   readonly path: Path;
-  readonly hasText: boolean;
 }
 
-function Line({ from, to, via, path, hasText }: LineProps) {
+function Line({ from, to, via, path }: LineProps) {
   const rate = totalRateOf(path);
   const thickness = Math.min(7, 1.5 + Math.log10(1 + rate / 10_000));
-  // Place the label off-center, because the lines cross in the middle.
-  const x = from.x * 0.6 + to.x * 0.4;
-  const y = from.y * 0.6 + to.y * 0.4;
   const title = <title>{`${from.site.name} – ${to.site.name}: ${textOf(path, via)}`}</title>;
   return (
     <g class={`path ${TONES[path.condition ?? "idle"]}`}>
@@ -91,13 +93,52 @@ function Line({ from, to, via, path, hasText }: LineProps) {
           {title}
         </path>
       )}
-      {hasText && path.rtt_ms !== undefined && path.condition !== "broken" && (
-        <text x={x} y={y} text-anchor="middle" dominant-baseline="middle">
-          {rate > 0 ? `${millisText(path.rtt_ms)} · ${rateText(rate)}` : millisText(path.rtt_ms)}
-        </text>
-      )}
     </g>
   );
+}
+
+interface Label {
+  readonly x: number;
+  readonly y: number;
+  readonly text: string;
+}
+
+/** The places that a label tries, as shares of its path's length. */
+const LABEL_SHARES = [0.5, 0.38, 0.62, 0.26, 0.74];
+/** In pixels. */
+const LETTER = { width: 7.5, height: 18 };
+
+/** Gives each path's label a free place on its path, the busiest first. A path that finds none has only its tooltip. */
+function placeLabels(lines: readonly LineProps[], sites: readonly Position[]): Label[] {
+  const taken: Label[] = sites.flatMap(({ x, y, site }) =>
+    [-18, 0, 26].map((dy) => ({ x, y: y + dy, text: site.name })),
+  );
+  const isFree = (label: Label): boolean =>
+    taken.every(
+      ({ x, y, text }) =>
+        Math.abs(x - label.x) > ((text.length + label.text.length) * LETTER.width) / 2 ||
+        Math.abs(y - label.y) > LETTER.height,
+    );
+  const measured = lines.filter(({ path }) => path.rtt_ms !== undefined && path.condition !== "broken");
+  return measured
+    .toSorted((a, b) => totalRateOf(b.path) - totalRateOf(a.path))
+    .flatMap((line) => {
+      const rate = totalRateOf(line.path);
+      const text = [millisText(line.path.rtt_ms), ...(rate > 0 ? [rateText(rate)] : [])].join(" · ");
+      const label = LABEL_SHARES.map((share) => ({ ...pointOn(line, share), text })).find(isFree);
+      if (label !== undefined) taken.push(label);
+      return label ?? [];
+    });
+}
+
+/** A relayed path is a cubic Bézier curve whose two control points are its relay. */
+function pointOn({ from, to, via }: LineProps, share: number): Pick<Label, "x" | "y"> {
+  const rest = 1 - share;
+  const along = (axis: "x" | "y"): number =>
+    via === undefined
+      ? rest * from[axis] + share * to[axis]
+      : rest ** 3 * from[axis] + 3 * rest * share * via[axis] + share ** 3 * to[axis];
+  return { x: along("x"), y: along("y") };
 }
 
 function SiteMark({ position: { site, x, y, angle } }: { position: Position }) {

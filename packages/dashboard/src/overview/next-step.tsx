@@ -1,6 +1,6 @@
 import { Card } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 
 /** Leads from an empty cluster to its first rule. Shows nothing once a rule or a service exists. */
 export function NextStep({ state }: { readonly state: State }) {

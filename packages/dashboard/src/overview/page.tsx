@@ -1,10 +1,9 @@
-import type { Overview as AgentOverview } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
-import { Finding } from "../parts/finding.tsx";
-import { Folded } from "../parts/folded.tsx";
+import { Problems } from "../parts/finding.tsx";
 import { Card } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { pathsIn } from "../state/paths.ts";
-import type { State } from "../state/store.ts";
+import { useReports } from "../state/reports.ts";
 import { RecentChanges, RecentOutages } from "./last-day.tsx";
 import { ClusterMap } from "./map.tsx";
 import { NextStep } from "./next-step.tsx";
@@ -13,11 +12,9 @@ import { Tiles } from "./tiles.tsx";
 
 const MAX_MAPPED_SITES = 12;
 
-type Problem = AgentOverview["problems"][number];
-
 export function Overview({ state }: { readonly state: State }) {
   const { problems, sites } = state.overview;
-  const paths = pathsIn(state);
+  const paths = pathsIn(useReports(state.peers));
   return (
     <>
       <h1 class="unseen">Overview</h1>
@@ -29,12 +26,12 @@ export function Overview({ state }: { readonly state: State }) {
             No peer reports a problem. <code>arctic doctor</code> also checks the hosts.
           </p>
         ) : (
-          <Folded items={problems}>{(some) => <Problems problems={some} />}</Folded>
+          <Problems problems={problems} />
         )}
       </Card>
       <div class="side-by-side">
         <RecentOutages state={state} />
-        <RecentChanges state={state} />
+        <RecentChanges />
       </div>
       <Card title="Sites">
         {sites.length > MAX_MAPPED_SITES ? (
@@ -45,30 +42,4 @@ export function Overview({ state }: { readonly state: State }) {
       </Card>
     </>
   );
-}
-
-function Problems({ problems }: { readonly problems: readonly Problem[] }) {
-  return (
-    <ul class="problems">
-      {problems.map(({ subject, severity, ...words }) => (
-        <li key={`${subject.id} ${words.text}`} class={severity}>
-          <a href={pageOf(subject)}>{subject.name || "cluster"}</a>
-          <Finding of={words} />
-        </li>
-      ))}
-    </ul>
-  );
-}
-
-/** The page that shows more about the subject of a problem. */
-function pageOf({ type, id }: Problem["subject"]): string {
-  const pageByType = {
-    cluster: /^(server|domain):/.test(id) ? "#/names" : "#/peers",
-    peer: `#/peers/${id}`,
-    service: `#/services/${id}`,
-    device: "#/devices",
-    network: "#/access",
-    rule: "#/access",
-  };
-  return pageByType[type];
 }

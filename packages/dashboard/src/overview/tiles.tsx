@@ -1,18 +1,16 @@
 import { countText, rateText } from "@arctic/client/portable";
 import { siteState } from "@arctic/controlplane";
+import { useReading } from "../api/readings.ts";
 import { request } from "../api/request.ts";
-import { useReading } from "../api/use-reading.ts";
 import { useDeviceStates } from "../devices/states.tsx";
 import { StateBadge } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { type Path, totalRateOf } from "../state/paths.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
-
-/** The overview often stays open, and each poll asks every gateway that has devices. */
-const DEVICES_EVERY_MS = 30_000;
 
 export function Tiles({ state, paths }: { readonly state: State; readonly paths: readonly Path[] }) {
-  const { rules, license } = state;
+  const { rules } = state;
+  const { value: license } = useReading(["license"], () => request("GET", "/v1/license"));
   const { sites, networks, services } = state.overview;
   const mayRead = hasScope(state, "access.read");
   const absent = (["down", "unknown"] as const).flatMap((wanted) => {
@@ -72,7 +70,7 @@ export function Tiles({ state, paths }: { readonly state: State; readonly paths:
 }
 
 function DevicesTile({ state: { devices } }: { readonly state: State }) {
-  const states = [...useDeviceStates(devices, DEVICES_EVERY_MS).stateByName.values()];
+  const states = [...useDeviceStates().stateByName.values()];
   const countOf = (wanted: string): number => states.filter(({ code }) => code === wanted).length;
   const unknown = countOf("unknown") === 0 ? "" : `, ${countOf("unknown")} unknown`;
   const note = states.length === 0 ? "" : `${countOf("connected")} connected${unknown}`;
@@ -86,8 +84,8 @@ function DevicesTile({ state: { devices } }: { readonly state: State }) {
   );
 }
 
-function PeopleTile({ state: { access, devices } }: { readonly state: State }) {
-  const { value } = useReading(access, () => request("GET", "/v1/sign-in"));
+function PeopleTile({ state: { devices } }: { readonly state: State }) {
+  const { value } = useReading(["sign-in"], () => request("GET", "/v1/sign-in"));
   const leased = new Set(devices.flatMap(({ person }) => (person?.has_lease ? person.id : [])));
   const note = value?.delegation === undefined ? "sign-in is not set up" : `${leased.size} signed in`;
   return (

@@ -1,13 +1,14 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { change } from "../api/readings.ts";
 import { useAction } from "../api/use-action.ts";
-import { change } from "../state/live.ts";
+import { type Line, Lines } from "./folded.tsx";
 import { Field, Refusal } from "./parts.tsx";
 
 /** A proposed change, as it was when the confirmation dialog opened. */
 export interface Question {
   readonly title: string;
-  /** The effects of the change, one per line. */
-  readonly lines: readonly string[];
+  /** The effects of the change. */
+  readonly lines: readonly Line[];
   /** The steps of the change. The dialog lists all of them below the lines, however many there are. */
   readonly steps?: readonly string[];
   /** The label of a text field, whose value `act` gets. */
@@ -16,69 +17,70 @@ export interface Question {
   readonly act: ((note: string) => Promise<unknown>) | undefined;
 }
 
-const SHOWN_LINES = 20;
+interface Props {
+  readonly verb: string;
+  ask(): Question | Promise<Question>;
+}
 
 /** A button that shows the effects of a change, and asks for confirmation before applying it. */
-export function Confirm({ verb, ask }: { readonly verb: string; ask(): Question | Promise<Question> }) {
-  const dialog = useRef<HTMLDialogElement>(null);
-  const note = useRef<HTMLInputElement>(null);
-  const [question, setQuestion] = useState<Question>();
-  const { isRunning, refusal, run } = useAction<void>();
-  const open = async (): Promise<void> => {
-    setQuestion(undefined);
-    dialog.current?.showModal();
-    setQuestion(await ask());
-  };
-  const close = () => dialog.current?.close();
-  const { title = "", lines = [], steps = [], noteLabel, act } = question ?? {};
-  useLayoutEffect(() => note.current?.focus(), [noteLabel]);
+export function Confirm({ verb, ask }: Props) {
+  // The button's verb may change while the dialog is open, but the dialog's verb belongs to its question.
+  const [opened, setOpened] = useState<Props>();
   return (
     <>
-      <button type="button" class="danger" onClick={() => run(open)}>
+      <button type="button" class="danger" onClick={() => setOpened({ verb, ask })}>
         {verb}
       </button>
-      <dialog ref={dialog} aria-label={title || verb} onClose={() => setQuestion(undefined)}>
-        {question !== undefined && <h2>{title}</h2>}
-        <Lines lines={lines} limit={steps.length > 0 ? lines.length : SHOWN_LINES} />
+      {opened && <Dialog {...opened} onClose={() => setOpened(undefined)} />}
+    </>
+  );
+}
+
+function Dialog({ verb, ask, onClose }: Props & { onClose(): void }) {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const note = useRef<HTMLInputElement>(null);
+  const asking = useAction<Question>();
+  const acting = useAction<void>();
+  const { title, lines = [], steps = [], noteLabel, act } = asking.result ?? {};
+  useLayoutEffect(() => {
+    dialog.current?.showModal();
+    asking.run(async () => ask());
+  }, []);
+  useLayoutEffect(() => note.current?.focus(), [noteLabel]);
+  const close = () => dialog.current?.close();
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    if (act !== undefined) acting.run(() => change(() => act(note.current?.value.trim() ?? "")).then(close));
+  };
+  return (
+    <dialog ref={dialog} aria-label={title ?? verb} onClose={onClose}>
+      <form onSubmit={submit}>
+        {title !== undefined && <h2>{title}</h2>}
+        {asking.isRunning && <p class="hint">Finding the effects…</p>}
+        <Lines lines={lines} />
         {steps.length > 0 && (
           // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it.
           <section class="steps" aria-label="Steps" tabIndex={0}>
-            <Lines lines={steps} limit={steps.length} />
+            <Lines lines={[steps]} shown={steps.length} />
           </section>
         )}
         {noteLabel !== undefined && (
           <Field label={noteLabel}>
-            <input ref={note} />
+            <input ref={note} autocapitalize="none" />
           </Field>
         )}
-        <Refusal error={refusal} />
+        <Refusal error={asking.refusal ?? acting.refusal} />
         <div class="actions">
           <button type="button" onClick={close}>
             Cancel
           </button>
           {act !== undefined && (
-            <button
-              type="button"
-              class="danger"
-              disabled={isRunning}
-              onClick={() => run(() => change(() => act(note.current?.value.trim() ?? "")).then(close))}
-            >
+            <button type="submit" class="danger" disabled={acting.isRunning}>
               {verb}
             </button>
           )}
         </div>
-      </dialog>
-    </>
-  );
-}
-
-export function Lines({ lines, limit = SHOWN_LINES }: { readonly lines: readonly string[]; readonly limit?: number }) {
-  return (
-    <ul class="lines">
-      {lines.slice(0, limit).map((line) => (
-        <li key={line}>{line}</li>
-      ))}
-      {lines.length > limit && <li>and {lines.length - limit} more</li>}
-    </ul>
+      </form>
+    </dialog>
   );
 }

@@ -1,4 +1,5 @@
 /** The two ways in which a device's file leaves the browser: a download and a QR code. */
+import { useEffect } from "preact/hooks";
 import { encode } from "uqr";
 
 /** A camera cannot read a larger QR code from a screen. */
@@ -24,4 +25,20 @@ export function QrCode({ text }: { readonly text: string }) {
       <path d={squares.join("")} />
     </svg>
   );
+}
+
+/** Asks before the user leaves a page that has the only copy of a private key. */
+export function useLeaveQuestion(isKeyUnsaved: boolean): void {
+  useEffect(() => {
+    if (!isKeyUnsaved) return undefined;
+    const listening = new AbortController();
+    const onNavigate = (event: NavigateEvent): void => {
+      const isLeaving = event.hashChange && event.navigationType !== "replace";
+      if (isLeaving && !confirm("Leave this page? It has the only copy of the device's private key."))
+        event.preventDefault();
+    };
+    addEventListener("beforeunload", (event) => event.preventDefault(), listening);
+    globalThis.navigation?.addEventListener("navigate", onNavigate, listening);
+    return () => listening.abort();
+  }, [isKeyUnsaved]);
 }

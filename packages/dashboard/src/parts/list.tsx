@@ -18,21 +18,27 @@ interface ListProps<Row> {
   readonly search?: string;
   /** The number of rows that are shown at first. */
   readonly firstRows?: number;
+  onSearch?(text: string): void;
 }
 
-export function List<Row>({ caption, columns, rows, keyOf, search, firstRows = FIRST_ROWS }: ListProps<Row>) {
+export function List<Row>({ caption, columns, rows, keyOf, search, firstRows = FIRST_ROWS, onSearch }: ListProps<Row>) {
   const [typed, setTyped] = useState("");
   const [order, setOrder] = useState<Order>();
-  const [limit, setLimit] = useState(firstRows);
+  const [moreRows, setMoreRows] = useState(0);
+  const limit = firstRows + moreRows;
   const isLong = rows.length > LONG_ABOVE || typed !== "";
   const found = sorted(matching(rows, columns, search ?? typed), columns, order);
   const heads = columns.filter((column) => rows.some((row) => sortKeyOf(column, row) !== "")).map(({ head }) => head);
   const sortBy = (head: string): void => setOrder({ head, isDescending: order?.head === head && !order.isDescending });
+  const type = (text: string): void => {
+    setTyped(text);
+    onSearch?.(text);
+  };
   return (
     <div class="list">
       {isLong && search === undefined && (
         <div class="list-tools">
-          <SearchField label={`Search the ${caption.toLowerCase()}`} onSearch={setTyped} />
+          <SearchField label={`Search the ${caption.toLowerCase()}`} onSearch={type} />
           <span class="hint" role="status">
             {found.length < rows.length
               ? `${numberText(found.length)} of ${numberText(rows.length)}`
@@ -53,7 +59,7 @@ export function List<Row>({ caption, columns, rows, keyOf, search, firstRows = F
       )}
       {found.length > limit && (
         <div class="list-tools">
-          <button type="button" onClick={() => setLimit(limit + MORE_ROWS)}>
+          <button type="button" onClick={() => setMoreRows(moreRows + MORE_ROWS)}>
             Show more
           </button>
           <span class="hint">{`Only ${numberText(limit)} of ${numberText(found.length)} are shown.`}</span>
@@ -89,7 +95,11 @@ function matching<Row>(rows: readonly Row[], columns: readonly Column<Row>[], se
   const words = searchWordsOf(search);
   if (words.length === 0) return rows;
   return rows.filter((row) => {
-    const text = folded(columns.map((column) => textOf(column, row)).join(" "));
+    const texts = columns.map((column) => ({ isState: column.isState, text: folded(textOf(column, row)) }));
+    const text = texts
+      .filter(({ isState, text }) => !isState || words.some((word) => text.startsWith(word)))
+      .map((one) => one.text)
+      .join(" ");
     return words.every((word) => text.includes(word));
   });
 }

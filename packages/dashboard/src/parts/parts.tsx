@@ -1,7 +1,6 @@
 import type { Overview, Peer, Rule } from "@arctic/client";
 import { siteState } from "@arctic/controlplane";
 import type { ComponentChildren } from "preact";
-import type { RequestError } from "../api/request.ts";
 
 type SiteSummary = Overview["sites"][number];
 
@@ -26,6 +25,7 @@ const TONES: Readonly<Record<string, string>> = {
   ended: "warn",
   suspended: "warn",
   unknown: "calm",
+  "no rule": "calm",
   "not tested": "calm",
   degraded: "warn",
   unreachable: "warn",
@@ -92,8 +92,8 @@ export interface Column<Row> {
   readonly sortKey?: (row: Row) => string | number | undefined;
   /** Aligns the column to the right. */
   readonly isNumber?: boolean;
-  /** Hides the column on a phone. */
-  readonly isExtra?: boolean;
+  /** A search matches the text only from its start, so that `connected` does not find `never connected`. */
+  readonly isState?: boolean;
 }
 
 export interface Order {
@@ -124,8 +124,7 @@ export function Table<Row>({
 }) {
   const directionOf = ({ head }: Column<Row>) =>
     sorting?.order?.head !== head ? undefined : sorting.order.isDescending ? "descending" : "ascending";
-  const classOf = ({ isNumber, isExtra }: Column<Row>) =>
-    `${isNumber ? "number " : ""}${isExtra ? "extra" : ""}`.trim();
+  const classOf = ({ isNumber }: Column<Row>) => (isNumber ? "number" : undefined);
   return (
     <div class="scroll">
       <table>
@@ -178,11 +177,21 @@ export function Field(props: {
   );
 }
 
-export function Refusal({ error }: { readonly error: RequestError | undefined }) {
+export function Refusal({ error }: { readonly error: Error | undefined }) {
   return error === undefined ? null : (
     <p class="trouble" role="alert">
       {error.message}
     </p>
+  );
+}
+
+/** The page for an item that does not exist. `subject` is such as `The rule web`. */
+export function Missing({ subject }: { readonly subject: string }) {
+  return (
+    <>
+      <h1>Not found</h1>
+      <p class="empty">{`${subject} does not exist. It may have been deleted or renamed.`}</p>
+    </>
   );
 }
 
@@ -196,11 +205,11 @@ export const NAME_COLUMN: Column<NamedItem> = {
   sortKey: ({ name }) => name,
 };
 
-function Named({ item }: { readonly item: NamedItem }) {
+export function Named({ item, page }: { readonly item: NamedItem; readonly page?: string }) {
   const { name, description, problem } = item;
   return (
     <>
-      {name}
+      {page === undefined ? name : <a href={page}>{name}</a>}
       {description !== undefined && <p class="hint">{description}</p>}
       {problem !== undefined && <p class="reason">{problem}</p>}
     </>

@@ -1,20 +1,19 @@
 /** The page that lists the people who sign in, and shows the delegation and the state of its gateways. */
 import type { Delegation, Person } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
+import { useReading } from "../api/readings.ts";
 import { readPages, request } from "../api/request.ts";
-import { useReading } from "../api/use-reading.ts";
-import { effectsOf } from "../edit/effects.tsx";
+import { effectsOf } from "../edit/effects.ts";
 import { Confirm, type Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";
 import { Card, DescriptionList, Refusal, StateBadge } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 
 export function PeoplePage({ state }: { readonly state: State }) {
-  // The page reads `access` regularly, and no event reports a sign-in.
-  const { value, refusal } = useReading(state.access, () =>
+  const { last: value, refusal } = useReading(["people"], () =>
     Promise.all([request("GET", "/v1/sign-in"), readPages("/v1/people", "people")]),
   );
   const [{ delegation } = {}, people = []] = value ?? [];
@@ -60,13 +59,14 @@ function People({ state, people }: { readonly state: State; readonly people: rea
             </>
           ),
         },
-        { head: "Lease", cell: (one) => <Lease person={one} />, text: leaseWord },
-        { head: "Groups", cell: groupsOf, isExtra: true },
+        { head: "Lease", cell: (one) => <Lease person={one} />, text: leaseWord, isState: true },
+        { head: "Gateway", cell: ({ leases }) => leases.map(({ peer_id }) => nameOf(state.peers, peer_id)).join(", ") },
+        { head: "Selector", cell: ({ selector }) => selector },
+        { head: "Groups", cell: groupsOf },
         {
           head: "Devices",
           cell: (one) => <Devices person={one} />,
           text: ({ devices }) => devices.join(" "),
-          isExtra: true,
         },
         ...(hasScope(state, "access.write") ? [{ head: "Change", cell: button }] : []),
       ]}
@@ -104,7 +104,7 @@ async function blocking({ id, name, block, devices }: Person): Promise<Question>
     title: `${block ? "Unblock" : "Block"} ${name || id}?`,
     lines: [
       block ? `This lets ${count} in again.` : `This locks ${count} out. A new sign-in does not undo it.`,
-      ...(block ? [] : await effectsOf({ type: "block", name: id, value: {} })),
+      ...(block ? [] : await effectsOf([{ type: "block", name: id, value: {} }])),
     ],
     noteLabel: block ? undefined : "Reason (optional)",
     act: (description) =>
@@ -124,17 +124,14 @@ function Terms({ state, delegation }: { readonly state: State; readonly delegati
         rows={[
           ["Issuer", delegation.issuer],
           ["Client", delegation.client_id],
+          ["Scopes", delegation.scopes.join(", ")],
           ["Groups", groups.join(", ")],
           ["Devices per person", delegation.devices_per_person],
           ["A lease lasts", lasting(lease_seconds)],
           ["A sign-in lasts", max_age_seconds ? lasting(max_age_seconds) : "without a limit"],
           ["Range", delegation.range],
           ...delegation.gateways.map(
-            (one) =>
-              [
-                `Gateway ${nameOf(state.peers, one.peer_id)}`,
-                <Gateway key={one.peer_id} state={state} {...one} />,
-              ] as const,
+            (one) => [`Gateway ${nameOf(state.peers, one.peer_id)}`, <Gateway key={one.peer_id} {...one} />] as const,
           ),
         ]}
       />
@@ -142,12 +139,15 @@ function Terms({ state, delegation }: { readonly state: State; readonly delegati
   );
 }
 
-function Gateway({ state, peer_id, url }: { readonly state: State } & Delegation["gateways"][number]) {
-  const { value, refusal } = useReading(state.access, () => request("GET", "/v1/sign-in/gateway", { peer: peer_id }));
+function Gateway({ peer_id, url }: Delegation["gateways"][number]) {
+  const read = () => request("GET", "/v1/sign-in/gateway", { peer: peer_id });
+  const { value, refusal } = useReading(["sign-in", peer_id], read, { source: "remote" });
   const problems = value?.problems ?? [refusal?.message ?? []].flat();
   return (
     <>
       <div>{url}</div>
+      <p class="hint">Redirect address: {url}/callback</p>
+      {value && <p class="hint">{`Listens on port ${value.port ?? "none"}. Provider: ${value.provider}.`}</p>}
       <StateBadge state={value === undefined ? "unknown" : problems.length > 0 ? "failing" : "ok"} />
       {problems.map((text) => (
         <p key={text} class="reason">

@@ -1,21 +1,31 @@
 /** Chooses the view: the invitation to sign in, the person's devices, or a new file. */
 import type { PageSession } from "@arctic/client/internal";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
+import { change, useReading } from "../api/readings.ts";
+import { useAction } from "../api/use-action.ts";
 import { timeText } from "../parts/format.ts";
-import { type NewFile, type SignInRefusal, signOut } from "./api.ts";
+import { type NewFile, readSession, SignInRefusal, signOut } from "./api.ts";
 import { Devices } from "./devices.tsx";
 import { HandOver } from "./hand-over.tsx";
-import { Notice, RefusalText, SignInLink, useAction } from "./parts.tsx";
-import { useSession } from "./use-session.ts";
+import { Notice, RefusalText, SignInLink } from "./parts.tsx";
+
+const REFRESH_MS = 10_000;
 
 export function App({ redirectRefusal }: { readonly redirectRefusal: SignInRefusal | undefined }) {
-  const { session, refusal, refresh } = useSession();
+  const { last, refusal } = useReading(["session"], readSession, { everyMs: REFRESH_MS });
+  const code = refusal instanceof SignInRefusal ? refusal.code : undefined;
+  // If the gateway merely stops answering, the page keeps the session and shows the failure.
+  const session = code === "signed_out" || code === "blocked" ? undefined : last;
   const [file, setFile] = useState<NewFile>();
   const [signInRefusal, setSignInRefusal] = useState(redirectRefusal);
   const signingOut = useAction();
+  // The session's own state says when a block ends, so the refusal of the sign-in must not outlast it.
+  useEffect(() => {
+    if (code === "blocked") setSignInRefusal(undefined);
+  }, [code]);
   const leave = async (current: PageSession): Promise<void> => {
     setSignInRefusal(undefined);
-    await signOut(current).finally(refresh);
+    await change(() => signOut(current));
   };
 
   // The private key exists only in this view, so the view stays even if the session ends.
@@ -35,7 +45,7 @@ export function App({ redirectRefusal }: { readonly redirectRefusal: SignInRefus
           <p class="hint">Loading…</p>
         ) : (
           <section class="card">
-            <RefusalText refusal={signInRefusal ?? (refusal.code === "signed_out" ? undefined : refusal)} />
+            <RefusalText refusal={signInRefusal ?? (code === "signed_out" ? undefined : refusal)} />
             <p>Sign in with your work account to add a laptop or a phone, or to renew the access of your devices.</p>
             <SignInLink>Sign in</SignInLink>
             <p class="hint">
@@ -43,6 +53,29 @@ export function App({ redirectRefusal }: { readonly redirectRefusal: SignInRefus
             </p>
           </section>
         )}
+      </main>
+    );
+
+  // The refusal may concern another account, so it must not stand under this person's name.
+  if (signInRefusal !== undefined)
+    return (
+      <main>
+        <h1>That sign-in was refused</h1>
+        <section class="card">
+          <RefusalText refusal={signInRefusal} />
+          <p>
+            This concerns the account that you have just tried. Your earlier sign-in as <bdi>{session.person.name}</bdi>{" "}
+            is still valid.
+          </p>
+          <div class="actions">
+            <button type="button" class="primary" onClick={() => setSignInRefusal(undefined)}>
+              Back to your devices
+            </button>
+          </div>
+          <p class="hint">
+            <SwitchLink />
+          </p>
+        </section>
       </main>
     );
 
@@ -59,9 +92,9 @@ export function App({ redirectRefusal }: { readonly redirectRefusal: SignInRefus
           Sign out
         </button>
       </header>
-      <RefusalText refusal={refusal ?? signingOut.refusal ?? signInRefusal} />
+      <RefusalText refusal={refusal ?? signingOut.refusal} />
       <Lease session={session} />
-      <Devices session={session} refresh={refresh} onFile={setFile} />
+      <Devices session={session} onFile={setFile} />
     </main>
   );
 }

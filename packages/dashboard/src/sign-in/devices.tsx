@@ -2,14 +2,15 @@
 import type { PageDevice, PageSession } from "@arctic/client/internal";
 import { countText } from "@arctic/client/portable";
 import { useRef, useState } from "preact/hooks";
+import { change } from "../api/readings.ts";
+import { useAction } from "../api/use-action.ts";
 import { timeText } from "../parts/format.ts";
 import { deleteDevice, enrol, type NewFile, replaceFile } from "./api.ts";
 import { labelFrom } from "./label.ts";
-import { Confirm, RefusalText, useAction } from "./parts.tsx";
+import { Confirm, RefusalText } from "./parts.tsx";
 
 interface Props {
   readonly session: PageSession;
-  refresh(): Promise<void>;
   onFile(file: NewFile): void;
 }
 
@@ -57,9 +58,9 @@ export function Devices(props: Props) {
   );
 }
 
-function Device({ device, session, refresh, onFile }: Props & { readonly device: PageDevice }) {
+function Device({ device, session, onFile }: Props & { readonly device: PageDevice }) {
   const [question, setQuestion] = useState<"delete" | "replace">();
-  const { label, file_state, reasons } = device;
+  const { label, file_state, reasons, is_suspended } = device;
   const close = (): void => setQuestion(undefined);
   const why = reasons.length === 0 ? "" : `: ${reasons.join("; ")}`;
   const addedOn = new Date(device.enrolled_at).toLocaleDateString(undefined, { dateStyle: "medium" });
@@ -70,7 +71,7 @@ function Device({ device, session, refresh, onFile }: Props & { readonly device:
         <p class="hint">
           Added on {addedOn} · {device.address}
         </p>
-        {device.connection && <p class="hint">{connectionText(device.connection)}</p>}
+        {device.connection && !is_suspended && <p class="hint">{connectionText(device.connection)}</p>}
         {file_state === "current" && <p class="hint">Its file is up to date.</p>}
         {file_state === "outdated" && (
           <p class="warn">
@@ -78,7 +79,12 @@ function Device({ device, session, refresh, onFile }: Props & { readonly device:
             {why}. Get a new file.
           </p>
         )}
-        {file_state === "unusable" && (
+        {is_suspended && (
+          <p class="bad">
+            <strong class="state">An administrator has suspended it.</strong> Its file works again when they resume it.
+          </p>
+        )}
+        {file_state === "unusable" && !is_suspended && (
           <p class="bad">
             <strong class="state">It cannot connect</strong>
             {why}. If a new file does not help, tell your administrator.
@@ -86,7 +92,7 @@ function Device({ device, session, refresh, onFile }: Props & { readonly device:
         )}
       </div>
       <div class="actions">
-        {session.lease.is_active && (
+        {session.lease.is_active && !is_suspended && (
           <button
             type="button"
             class={file_state === "outdated" ? "primary" : ""}
@@ -104,7 +110,7 @@ function Device({ device, session, refresh, onFile }: Props & { readonly device:
         <Confirm
           title={`Delete ${label}?`}
           verb="Delete"
-          act={() => deleteDevice(session, label).finally(refresh)}
+          act={() => change(() => deleteDevice(session, label))}
           onClose={close}
         >
           The device loses its access at once, and its file stops working.
@@ -114,7 +120,7 @@ function Device({ device, session, refresh, onFile }: Props & { readonly device:
         <Confirm
           title={`Replace the file of ${label}?`}
           verb="Replace the file"
-          act={() => replaceFile(session, label).then(onFile).finally(refresh)}
+          act={() => change(() => replaceFile(session, label).then(onFile))}
           onClose={close}
         >
           The old file stops working at once. If you are on that device now, turn its tunnel off first.
@@ -130,7 +136,7 @@ function connectionText({ is_connected, handshake_at }: NonNullable<PageDevice["
   return "The gateway has not seen it yet. Turn its tunnel on in the WireGuard app.";
 }
 
-function AddDevice({ session, refresh, onFile }: Props) {
+function AddDevice({ session, onFile }: Props) {
   const input = useRef<HTMLInputElement>(null);
   const [text, setText] = useState("");
   const [wasSubmitted, setWasSubmitted] = useState(false);
@@ -141,7 +147,7 @@ function AddDevice({ session, refresh, onFile }: Props) {
     event.preventDefault();
     setWasSubmitted(true);
     if (label === undefined) input.current?.focus();
-    else run(() => enrol(session, label).then(onFile).finally(refresh));
+    else run(() => change(() => enrol(session, label).then(onFile)));
   };
   return (
     <form onSubmit={submit}>

@@ -1,7 +1,7 @@
 /** Shows a new file, with the steps that take it into the WireGuard app. */
 import { deviceFileName } from "@arctic/controlplane";
 import { useState } from "preact/hooks";
-import { download, MAX_QR_BYTES, QrCode } from "../parts/device-file.tsx";
+import { download, MAX_QR_BYTES, QrCode, useLeaveQuestion } from "../parts/device-file.tsx";
 import type { NewFile } from "./api.ts";
 import { Heading, Notice } from "./parts.tsx";
 
@@ -15,6 +15,7 @@ type Target = keyof typeof TARGETS;
 const APP_URL = "https://www.wireguard.com/install/";
 
 export function HandOver({ file, onDone }: { readonly file: NewFile; onDone(): void }) {
+  useLeaveQuestion(true);
   const isOnPhone = matchMedia("(pointer: coarse)").matches;
   const [target, setTarget] = useState<Target>(isOnPhone ? "this-phone" : "computer");
   const targets: Target[] = isOnPhone ? ["this-phone", "other-phone", "computer"] : ["computer", "other-phone"];

@@ -1,7 +1,7 @@
 /** The elements that the views of the page share. */
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
-import { SignInRefusal } from "./api.ts";
+import { useEffect, useRef } from "preact/hooks";
+import { useAction } from "../api/use-action.ts";
 
 /** The heading of a view that replaces another. It takes the focus, so that keyboards and screen readers continue there. */
 export function Heading({ children }: { readonly children: ComponentChildren }) {
@@ -39,40 +39,13 @@ export function SignInLink({ children }: { readonly children: string }) {
   );
 }
 
-export function RefusalText({ refusal }: { readonly refusal: SignInRefusal | undefined }) {
+export function RefusalText({ refusal }: { readonly refusal: Error | undefined }) {
   if (refusal === undefined) return null;
   return (
     <p class="notice bad" role="alert">
       {refusal.message}
     </p>
   );
-}
-
-interface Action {
-  readonly isRunning: boolean;
-  readonly refusal: SignInRefusal | undefined;
-  /** Does nothing while an earlier call is running. */
-  run(act: () => Promise<void>): void;
-}
-
-/** Tracks a request that the person starts. */
-export function useAction(): Action {
-  const [{ isRunning, refusal }, set] = useState<{ isRunning?: true; refusal?: SignInRefusal }>({});
-  const run = (act: () => Promise<void>): void => {
-    if (isRunning) return;
-    set({ isRunning: true });
-    void act().then(
-      () => set({}),
-      (error: unknown) =>
-        set({
-          refusal:
-            error instanceof SignInRefusal
-              ? error
-              : new SignInRefusal(undefined, `Something went wrong. Tell your administrator: ${error}`),
-        }),
-    );
-  };
-  return { isRunning: isRunning === true, refusal, run };
 }
 
 interface ConfirmProps {
@@ -86,7 +59,7 @@ interface ConfirmProps {
 /** A modal dialog that asks before it acts. */
 export function Confirm({ title, verb, children, act, onClose }: ConfirmProps) {
   const dialog = useRef<HTMLDialogElement>(null);
-  const { isRunning, refusal, run } = useAction();
+  const { isRunning, refusal, run } = useAction<void>();
   useEffect(() => dialog.current?.showModal(), []);
   const close = (): void => dialog.current?.close();
   return (

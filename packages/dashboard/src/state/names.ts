@@ -1,5 +1,5 @@
 import type { Peer } from "@arctic/client";
-import type { State } from "./store.ts";
+import type { State } from "./cluster.ts";
 
 export function nameOf(peers: readonly Peer[], id: string): string {
   const peer = peers.find((one) => one.id === id);

@@ -1,6 +1,5 @@
 /** Both ends report on a path between two sites. This file chooses the report that the map displays. Pure. */
 import type { Report } from "@arctic/client";
-import type { State } from "./store.ts";
 
 type Link = Report["links"][number];
 
@@ -14,9 +13,9 @@ export type Path = Link & { readonly reporter_id: string };
 const PREFERRED: readonly Link["condition"][] = ["lossy", "busy", "idle", "broken", undefined];
 
 /** One path for each pair of sites, unless the two neither have nor need a path. */
-export function pathsIn({ reportByPeer }: Pick<State, "reportByPeer">): Path[] {
+export function pathsIn(reports: Iterable<Report>): Path[] {
   const pathByEnds = new Map<string, Path>();
-  for (const { peer_id: reporter_id, links } of reportByPeer.values()) {
+  for (const { peer_id: reporter_id, links } of reports) {
     for (const link of links) {
       const ends = [reporter_id, link.peer_id].sort().join(" ");
       const other = pathByEnds.get(ends);

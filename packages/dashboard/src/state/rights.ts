@@ -1,6 +1,6 @@
-import type { State } from "./store.ts";
+import type { State } from "./cluster.ts";
 
 /** Whether the operator who is signed in has the scope. */
 export function hasScope({ session }: Pick<State, "session">, scope: string): boolean {
-  return session instanceof Object && (session.scopes.includes("admin") || session.scopes.includes(scope));
+  return session.scopes.includes("admin") || session.scopes.includes(scope);
 }

@@ -7,73 +7,56 @@ import {
   type MergedFlow,
   mergeFlows,
 } from "@arctic/client/portable";
-import { useState } from "preact/hooks";
-import { RequestError } from "../api/request.ts";
-import { useAction } from "../api/use-action.ts";
+import type { Reader } from "@arctic/core/readers";
+import { pollOf } from "../api/gateway-replies.ts";
+import { readSearchedPorts } from "../form/ports.ts";
+import { SearchForm } from "../form/search-form.tsx";
+import type { TypedForm } from "../form/typed-form.ts";
 import { List } from "../parts/list.tsx";
-import { Card, Field, Refusal } from "../parts/parts.tsx";
-import type { State } from "../state/store.ts";
-import { gatewaysAmong, MachineCell, machineText, Notes, pollOf } from "./parts.tsx";
+import { Card } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
+import { hostNames } from "../state/names.ts";
+import { gatewaysAmong, MachineCell, machineText, Notes } from "./parts.tsx";
 
 const ROWS = 200;
 const PATIENCE_MS = 15_000;
 
 /** Searches the gateways' flow logs, as `arctic flows` does. */
 export function FlowsPage({ state }: { readonly state: State }) {
-  const { isRunning, refusal, run } = useAction<unknown>();
-  const [view, setView] = useState<FlowsView | undefined>(undefined);
-  const search = (event: Event): void => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    setView(undefined);
-    run(async () => {
-      const query = queryOf(form);
-      const poll = pollOf(`/v1/traffic/flows?${query}`, PATIENCE_MS);
-      await poll(gatewaysAmong(state.peers), (replies) => setView(mergeFlows(replies, Number(query.get("limit")))));
-    });
-  };
-  const problemOf = (field: string) => refusal?.issues?.find(({ path }) => path === `query.${field}`)?.message;
+  const names = hostNames(state);
   const fields = [
-    { name: "from", label: "Client", placeholder: "address or name" },
-    { name: "to", label: "Server", placeholder: "address or name" },
-    { name: "ports", label: "Ports", placeholder: "tcp/80,443 or ssh" },
-    { name: "since", label: "Since", placeholder: "7d or yesterday" },
-    { name: "until", label: "Until", placeholder: "now" },
-    { name: "limit", label: "At most", placeholder: `${ROWS} flows` },
+    { label: "Client", path: "from", names, isList: true, placeholder: "address, name or person" },
+    { label: "Server", path: "to", names, isList: true, placeholder: "address or name" },
+    { label: "Ports", path: "ports", placeholder: "443, udp/53 or ssh" },
+    { label: "Since", path: "since", placeholder: "7d or yesterday" },
+    { label: "Until", path: "until", placeholder: "now" },
+    { label: "At most", path: "limit", placeholder: `${ROWS} flows` },
   ];
-  const isExplained = fields.some(({ name }) => problemOf(name) !== undefined);
+  const search = async (form: TypedForm, show: (view: FlowsView) => void): Promise<FlowsView> => {
+    const query = queryOf(form);
+    const limit = Number(query.get("limit"));
+    const poll = pollOf(`/v1/traffic/flows?${query}`, PATIENCE_MS);
+    return mergeFlows(await poll(gatewaysAmong(state.peers), (replies) => show(mergeFlows(replies, limit))), limit);
+  };
   return (
     <>
       <div class="page-head">
         <h1>Flows</h1>
       </div>
-      <form onSubmit={search}>
-        <div class="card fields">
-          {fields.map(({ name, label, placeholder }) => (
-            <Field key={name} label={label} problem={problemOf(name)}>
-              <input name={name} placeholder={placeholder} autocapitalize="none" />
-            </Field>
-          ))}
-        </div>
-        <div class="actions">
-          <button type="submit" class="primary" disabled={isRunning}>
-            {isRunning ? "Searching…" : "Search"}
-          </button>
-        </div>
-      </form>
-      <Refusal error={isExplained ? undefined : refusal} />
-      {view !== undefined && refusal === undefined && <Found view={view} isRunning={isRunning} />}
+      <SearchForm verb="Search" fields={fields} ask={search}>
+        {(view, isWhole) => <Found view={view} isWhole={isWhole} />}
+      </SearchForm>
     </>
   );
 }
 
-function Found({ view, isRunning }: { readonly view: FlowsView; readonly isRunning: boolean }) {
+function Found({ view, isWhole }: { readonly view: FlowsView; readonly isWhole: boolean }) {
   const rows = view.flows.map((flow, index) => ({ ...flow, index }));
   const none = view.has_more ? "None of the most recent flows match." : "No logged flow matches.";
   return (
     <>
       <Notes notes={flowNotes(view, exactTimeText)} />
-      {rows.length === 0 && !isRunning && <p class="empty">{none}</p>}
+      {rows.length === 0 && isWhole && <p class="empty">{none}</p>}
       {rows.length > 0 && (
         <Card title="Connections, newest first">
           <List
@@ -102,21 +85,20 @@ function Found({ view, isRunning }: { readonly view: FlowsView; readonly isRunni
                   </>
                 ),
               },
-              { head: "Duration", cell: flowDurationText, sortKey: durationOf, isNumber: true, isExtra: true },
+              { head: "Duration", cell: flowDurationText, sortKey: durationOf, isNumber: true },
               {
                 head: "Download",
                 cell: (flow) => bytesText(flow.bytes_received),
                 sortKey: (flow) => flow.bytes_received,
                 isNumber: true,
-                isExtra: true,
               },
               {
                 head: "Upload",
                 cell: (flow) => bytesText(flow.bytes_sent),
                 sortKey: (flow) => flow.bytes_sent,
                 isNumber: true,
-                isExtra: true,
               },
+              { head: "Gateways", cell: ({ gateways }) => gateways.join(", ") },
             ]}
           />
         </Card>
@@ -130,21 +112,18 @@ function Found({ view, isRunning }: { readonly view: FlowsView; readonly isRunni
  * Builds the query. The agent validates addresses and ports, but times are parsed here, in the browser's time zone.
  * Throws RequestError.
  */
-function queryOf(form: FormData): URLSearchParams {
-  const query = new URLSearchParams({ limit: String(ROWS) });
-  for (const [name, value] of form) {
-    const text = String(value).trim();
-    if (text === "") continue;
-    query.set(name, name === "since" || name === "until" ? momentOf(name, text) : text);
-  }
-  return query;
-}
-
-function momentOf(field: "since" | "until", text: string): string {
-  const read = localMomentReader(field)(text);
-  if (read.ok) return read.value;
-  const message = `${text} ${read.problem}`;
-  throw new RequestError(400, "INVALID_REQUEST", message, [{ path: `query.${field}`, message }]);
+function queryOf(form: TypedForm): URLSearchParams {
+  const optional = <T,>(label: string, reader: Reader<T>) =>
+    form.text(label) === "" ? undefined : form.one(label, reader);
+  const query = {
+    from: form.text("Client"),
+    to: form.text("Server"),
+    ports: optional("Ports", readSearchedPorts)?.join(),
+    since: optional("Since", localMomentReader("since")),
+    until: optional("Until", localMomentReader("until")),
+    limit: form.text("At most") || String(ROWS),
+  };
+  return new URLSearchParams(Object.entries(query).filter((entry): entry is [string, string] => Boolean(entry[1])));
 }
 
 function durationOf({ started_at, ended_at }: MergedFlow): number {

@@ -1,23 +1,8 @@
 /** Components that the traffic page and the flows page share. */
 import type { Machine, Peer } from "@arctic/client";
-import {
-  createGatewayPoll,
-  type GatewayPoll,
-  machineAddressText,
-  machineNameText,
-  type TrafficNote,
-} from "@arctic/client/portable";
+import { machineAddressText, machineNameText, type TrafficNote } from "@arctic/client/portable";
 import { isAgent } from "@arctic/controlplane";
-import type { ReplyAt } from "../api/replies.ts";
-import { request } from "../api/request.ts";
-
-/** A browser opens at most six connections to a host, so leave some for other requests. */
-const CONCURRENCY = 4;
-
-export function pollOf<Path extends string>(path: Path, patienceMs: number): GatewayPoll<ReplyAt<"GET", Path>> {
-  const ask = ({ id }: Pick<Peer, "id">) => request("GET", path, { peer: id });
-  return createGatewayPoll({ ask, concurrency: CONCURRENCY, patienceMs });
-}
+import { Folded } from "../parts/folded.tsx";
 
 /** Returns the members that run an agent, sorted by name. */
 export function gatewaysAmong(peers: readonly Peer[]): Peer[] {
@@ -41,9 +26,12 @@ export function Notes({ notes }: { readonly notes: readonly TrafficNote[] }) {
   if (notes.length === 0) return null;
   return (
     <ul class="problems" aria-label="Gateways">
-      {notes.map(({ isWarning, text }) => (
+      {notes.map(({ isWarning, text, unnamed = [] }) => (
         <li key={text} class={isWarning ? "warning" : "calm"}>
           {text}
+          <Folded items={unnamed} shown={0}>
+            {(some) => some.join(", ")}
+          </Folded>
         </li>
       ))}
     </ul>

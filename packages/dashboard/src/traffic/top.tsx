@@ -1,20 +1,38 @@
-import { type BusyMachine, rateText, type TopView, type TrafficRate, topNotes } from "@arctic/client/portable";
+import {
+  type BusyMachine,
+  mergeTop,
+  rateText,
+  type TopView,
+  type TrafficRate,
+  topNotes,
+  topRowsToAsk,
+} from "@arctic/client/portable";
 import { useState } from "preact/hooks";
-import { Card, type Column, Field, Table } from "../parts/parts.tsx";
-import type { State } from "../state/store.ts";
+import { useGatewayReplies } from "../api/gateway-replies.ts";
+import { Card, type Column, Field, Refusal, Table } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { gatewaysAmong, MachineCell, Notes } from "./parts.tsx";
-import { useTop } from "./use-top.ts";
+
+const ROWS = 10;
+/** A measurement takes one second, so with this pause the page updates every two seconds. */
+const PAUSE_MS = 1_000;
 
 const RATES: readonly Column<TrafficRate>[] = [
   { head: "Download", cell: ({ download_bps }) => rateText(download_bps), isNumber: true },
   { head: "Upload", cell: ({ upload_bps }) => rateText(upload_bps), isNumber: true },
-  { head: "Flows", cell: ({ flows }) => flows, isNumber: true, isExtra: true },
+  { head: "Flows", cell: ({ flows }) => flows, isNumber: true },
 ];
 
 /** Shows the busiest clients, servers and ports, as `arctic top` does. */
 export function TopPage({ state }: { readonly state: State }) {
   const [peerId, setPeerId] = useState("");
-  const { view, errorText } = useTop(peerId);
+  const gateways = gatewaysAmong(state.peers).filter(({ id }) => peerId === "" || id === peerId);
+  const { value: replies, refusal } = useGatewayReplies(
+    `/v1/traffic/top?limit=${topRowsToAsk(ROWS)}`,
+    gateways,
+    PAUSE_MS,
+  );
+  const view = replies && mergeTop(replies, peerId === "" ? "cluster" : "gateway", ROWS);
   return (
     <>
       <div class="page-head">
@@ -30,13 +48,9 @@ export function TopPage({ state }: { readonly state: State }) {
           </select>
         </Field>
       </div>
-      {errorText !== undefined && (
-        <p class="trouble" role="alert">
-          {errorText}
-        </p>
-      )}
+      <Refusal error={refusal} />
       {view !== undefined && <Notes notes={topNotes(view)} />}
-      {view === undefined && errorText === undefined && <p class="empty">Measuring…</p>}
+      {view === undefined && refusal === undefined && <p class="empty">Measuring…</p>}
       {view?.gateways.some((gateway) => gateway.state === "answered") && <Busiest view={view} />}
     </>
   );
@@ -46,7 +60,7 @@ function Busiest({ view: { scope, total, clients, servers, ports } }: { readonly
   if (total.flows === 0) return <p class="empty">No traffic in the last second.</p>;
   const machine = (head: string): Column<BusyMachine> => ({ head, cell: (row) => <MachineCell machine={row} /> });
   const entry: Column<BusyMachine>[] =
-    scope === "cluster" ? [{ head: "Gateway", cell: ({ gateways }) => gateways.join(", "), isExtra: true }] : [];
+    scope === "cluster" ? [{ head: "Gateway", cell: ({ gateways }) => gateways.join(", ") }] : [];
   return (
     <>
       <ul class="tiles rates">

@@ -14,9 +14,12 @@ const SHOWN_SECONDS = 300;
 
 export function TrafficChart({
   samples,
+  isCurrent,
   names,
 }: {
   readonly samples: readonly Sample[];
+  /** False if the last sample is old. */
+  readonly isCurrent: boolean;
   readonly names: readonly [string, string];
 }) {
   const frame = useRef<HTMLDivElement>(null);
@@ -34,13 +37,13 @@ export function TrafficChart({
     };
   }, []);
   useEffect(() => chart.current?.setData(dataOf(samples)), [samples]);
-  const last = samples.at(-1)?.values ?? [0, 0];
+  const last = isCurrent ? samples.at(-1)?.values : undefined;
   return (
     <>
       <div class="chart" ref={frame} aria-hidden="true" />
       <p class="legend">
         {names.map((name, index) => (
-          <span key={name} class={`series-${index}`}>{`${rateText(last[index] ?? 0)} ${name}`}</span>
+          <span key={name} class={`series-${index}`}>{`${last ? rateText(last[index] ?? 0) : "no rate"} ${name}`}</span>
         ))}
       </p>
     </>

@@ -1,8 +1,8 @@
 /** The navigation. On a phone it folds into a menu. */
 import { useEffect, useRef, useState } from "preact/hooks";
-import { signOut } from "../state/live.ts";
+import type { State } from "../state/cluster.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
+import { signOut } from "../state/session.ts";
 
 /** Each link's address and text, and the scope that its page needs. */
 const NAVIGATION: readonly (readonly [string, string, string?])[] = [

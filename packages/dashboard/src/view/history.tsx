@@ -1,27 +1,40 @@
-import type { Change, History } from "@arctic/client";
-import { entriesOf, type HistoryEntry } from "@arctic/controlplane";
+import type { Change } from "@arctic/client";
+import type { HistoryEntry } from "@arctic/controlplane";
 import { useState } from "preact/hooks";
-import { request } from "../api/request.ts";
-import { useReading } from "../api/use-reading.ts";
 import { rollbackTo } from "../edit/rollback.ts";
-import { Confirm, Lines } from "../parts/confirm.tsx";
+import { Confirm } from "../parts/confirm.tsx";
+import { Lines } from "../parts/folded.tsx";
 import { timeText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";
-import { Refusal } from "../parts/parts.tsx";
+import { type Column, Refusal } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
+import { type LatestChanges, useHistory } from "../state/history.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 
-const PAGE = 100;
+const PAGE = 50;
 const SHOWN_STEPS = 5;
-/** The maximum number of changes that one request returns. */
-const MAX_SHOWN = 1000;
 
-/** Lists the changes with their authors and times, newest first. */
+const COLUMNS: readonly Column<HistoryEntry>[] = [
+  { head: "When", cell: ({ at }) => <time dateTime={at}>{timeText(at)}</time>, sortKey: ({ at }) => at },
+  { head: "Who", cell: ({ by_name }) => by_name },
+  {
+    head: "What",
+    text: ({ summary, steps }) => [summary, ...steps.map((step) => step.summary)].join(" "),
+    cell: ({ summary, steps }) => (
+      <>
+        {summary}
+        {steps.length > 1 && <Lines lines={[steps.map((step) => step.summary)]} shown={SHOWN_STEPS} />}
+      </>
+    ),
+  },
+  { head: "Change", cell: ({ id }) => <code>{id}</code>, text: ({ id }) => id },
+];
+
+/** Lists the changes with their authors and times, newest first. A search reads the whole history. */
 export function HistoryPage({ state }: { readonly state: State }) {
-  const [limit, setLimit] = useState(PAGE);
-  const { value: history, refusal } = useReading(`${limit} ${state.revision}`, () =>
-    request("GET", `/v1/history?enrolled=true&limit=${limit}`),
-  );
+  const [count, setCount] = useState(PAGE);
+  const [isSearching, setSearching] = useState(false);
+  const { last: latest, refusal } = useHistory(isSearching ? Infinity : count);
   const mayUndo = hasScope(state, "access.write") && hasScope(state, "services.write");
   return (
     <>
@@ -29,69 +42,39 @@ export function HistoryPage({ state }: { readonly state: State }) {
         <h1>History</h1>
       </div>
       <Refusal error={refusal} />
-      {history !== undefined && (
+      {isSearching && latest?.hasMore && <p class="hint">Reading the older changes…</p>}
+      {latest !== undefined && (
         <>
-          <List<HistoryEntry>
-            firstRows={MAX_SHOWN}
+          <List
+            firstRows={count}
             caption="Changes"
-            rows={wholeEntriesOf(history)}
+            rows={latest.entries}
             keyOf={({ id }) => id}
-            columns={[
-              { head: "When", cell: ({ at }) => <time dateTime={at}>{timeText(at)}</time>, sortKey: ({ at }) => at },
-              { head: "Who", cell: ({ by_name }) => by_name },
-              {
-                head: "What",
-                text: ({ summary, steps }) => [summary, ...steps.map((step) => step.summary)].join(" "),
-                cell: ({ summary, steps }) =>
-                  steps.length === 1 ? (
-                    summary
-                  ) : (
-                    <>
-                      {summary}
-                      <Lines lines={steps.map((step) => step.summary)} limit={SHOWN_STEPS} />
-                    </>
-                  ),
-              },
-              { head: "Change", cell: ({ id }) => <code>{id}</code>, text: ({ id }) => id, isExtra: true },
-              ...(mayUndo
-                ? [
-                    {
-                      head: "Undo",
-                      cell: (entry: HistoryEntry) =>
-                        !entry.steps.every(isOfGateway) && (
-                          <Confirm
-                            verb="Roll back"
-                            ask={() =>
-                              rollbackTo(entry, {
-                                ...history,
-                                changes: history.changes.filter((one) => !isOfGateway(one)),
-                              })
-                            }
-                          />
-                        ),
-                    },
-                  ]
-                : []),
-            ]}
+            columns={mayUndo ? [...COLUMNS, undoColumn(latest)] : COLUMNS}
+            onSearch={(text) => setSearching(text !== "")}
           />
-          {history.next_cursor !== undefined && limit < MAX_SHOWN && (
+          {latest.hasMore && !isSearching && (
             <div class="actions">
-              <button type="button" onClick={() => setLimit(limit + PAGE)}>
+              <button type="button" onClick={() => setCount(count + PAGE)}>
                 Show older changes
               </button>
             </div>
           )}
-          <p class="hint">This peer's history begins on {timeText(history.since)}.</p>
+          <p class="hint">This peer's history begins on {timeText(latest.history.since)}.</p>
         </>
       )}
     </>
   );
 }
 
+function undoColumn({ history }: LatestChanges): Column<HistoryEntry> {
+  const ask = ({ id }: HistoryEntry) =>
+    rollbackTo(id, { ...history, changes: history.changes.filter((one) => !isOfGateway(one)) });
+  return {
+    head: "Undo",
+    cell: (entry) => !entry.steps.every(isOfGateway) && <Confirm verb="Roll back" ask={() => ask(entry)} />,
+  };
+}
+
 /** A rollback leaves alone what people have enrolled. */
 const isOfGateway = ({ type }: Change): boolean => type === "enrolment" || type === "person";
-
-/** Returns the complete entries. If there is another page, drops the oldest entry, whose steps may continue there. */
-function wholeEntriesOf({ changes, next_cursor }: History): HistoryEntry[] {
-  return entriesOf(changes).slice(0, next_cursor === undefined ? undefined : -1);
-}

@@ -1,19 +1,22 @@
 import type { Peer, Report } from "@arctic/client";
 import { bytesText, rateText } from "@arctic/client/portable";
+import { pathText } from "@arctic/controlplane";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
 import { LinkHistoryCard } from "../links/history-card.tsx";
-import { lossText, millisText } from "../parts/format.ts";
+import { Problems } from "../parts/finding.tsx";
+import { lossText, millisText, timeText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";
 import { Card, DescriptionList, PeerBadge, Refusal, StateBadge, Table } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { nameOf } from "../state/names.ts";
+import { useReport } from "../state/reports.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 import { ServiceTable } from "./services.tsx";
 
 export function PeerPage({ state, peer }: { readonly state: State; readonly peer: Peer }) {
-  const { peers, services, reportByPeer } = state;
-  const reported = reportByPeer.get(peer.id);
+  const { peers, services } = state;
+  const { value: reported, refusal } = useReport(peer);
   const own = services.filter((one) => one.source_peer_id === peer.id || one.target_peer_id === peer.id);
   return (
     <>
@@ -29,14 +32,26 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
         {peer.description !== "" && <p>{peer.description}</p>}
         <DescriptionList
           rows={[
+            ["Path", pathText(peer, peers)],
+            ["Reached at", peer.address],
             ["Addresses", peer.addresses.join(", ")],
             ["Networks", reported?.networks.map(({ cidr, link }) => `${cidr} (${link})`).join(", ")],
             ["Agent", peer.is_follower ? "none: it embeds core, and follows the cluster" : peer.agent_version],
             ["Last seen", peer.is_down === true && peer.last_seen_at && new Date(peer.last_seen_at).toLocaleString()],
             ["Data plane", !peer.has_dataplane && "none, so it carries no traffic"],
+            ["Answers", peer.api_access === "full" ? "operators and peers" : "only other peers"],
+            ["Role", peer.entry && `${peer.entry.role}, since ${timeText(peer.entry.claimed_at)}`],
+            ["Dashboard", peer.dashboard === false && "off"],
+            ["Relay", peer.is_relay && "for members that cannot reach each other"],
+            ["Metered", peer.is_metered && "while it is idle, a failure is detected within two minutes"],
+            ["Created", peer.created_at && timeText(peer.created_at)],
             ["Id", <code>{peer.id}</code>],
+            ["Public key", peer.public_key && <code>{peer.public_key}</code>],
+            ["Certificate", peer.tls_fingerprint && <code>SHA-256 {peer.tls_fingerprint}</code>],
           ]}
         />
+        <Problems problems={state.overview.problems.filter(({ subject }) => subject.id === peer.id)} />
+        <Refusal error={refusal} />
         {reported !== undefined && <Checks checks={reported.checks} />}
         {peer.is_down !== true && !peer.is_follower && <HostCheck peer={peer} />}
       </Card>
@@ -55,6 +70,7 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
               },
               {
                 head: "State",
+                isState: true,
                 cell: (link) => <StateBadge state={link.condition ?? link.state} />,
                 text: (link) => link.condition ?? link.state,
               },
@@ -69,23 +85,20 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
                 cell: ({ loss }) => lossText(loss),
                 sortKey: ({ loss }) => loss,
                 isNumber: true,
-                isExtra: true,
               },
               {
                 head: "Sends",
                 cell: (link) => rateText(link.rate_sent_bps),
                 sortKey: (link) => link.rate_sent_bps,
-                isExtra: true,
                 isNumber: true,
               },
               {
                 head: "Receives",
                 cell: (link) => rateText(link.rate_received_bps),
                 sortKey: (link) => link.rate_received_bps,
-                isExtra: true,
                 isNumber: true,
               },
-              { head: "Connections", cell: ({ flows_open }) => flows_open, isNumber: true, isExtra: true },
+              { head: "Connections", cell: ({ flows_open }) => flows_open, isNumber: true },
             ]}
           />
         </Card>
@@ -113,9 +126,9 @@ function Uplinks({ uplinks = [] }: Pick<Report, "uplinks">) {
           { head: "Carries", cell: ({ carries }) => carries.replace("tcp", "TCP") },
           { head: "Round trip", cell: ({ rtt_ms }) => millisText(rtt_ms), isNumber: true },
           { head: "Loss", cell: ({ loss }) => lossText(loss), isNumber: true },
-          { head: "Sends", cell: ({ rate_out_bps }) => rateText(rate_out_bps), isNumber: true, isExtra: true },
-          { head: "Receives", cell: ({ rate_in_bps }) => rateText(rate_in_bps), isNumber: true, isExtra: true },
-          { head: "In total", cell: (one) => bytesText(one.bytes_in + one.bytes_out), isNumber: true, isExtra: true },
+          { head: "Sends", cell: ({ rate_out_bps }) => rateText(rate_out_bps), isNumber: true },
+          { head: "Receives", cell: ({ rate_in_bps }) => rateText(rate_in_bps), isNumber: true },
+          { head: "In total", cell: (one) => bytesText(one.bytes_in + one.bytes_out), isNumber: true },
         ]}
       />
       {uplinks.map(
@@ -142,18 +155,25 @@ function Checks({ checks }: Pick<Report, "checks">) {
 
 /** Asks the peer to check its host for settings that block services. */
 function HostCheck({ peer }: { readonly peer: Peer }) {
-  const { isRunning, result, refusal, run } = useAction<NonNullable<Report["findings"]>>();
-  const check = async () => (await request("GET", "/v1/report?detail=host", { peer: peer.id })).findings ?? [];
+  const { isRunning, result, refusal, run } = useAction<{
+    readonly at: Date;
+    readonly findings: NonNullable<Report["findings"]>;
+  }>();
+  const check = async () => {
+    const { findings = [] } = await request("GET", "/v1/report?detail=host", { peer: peer.id });
+    return { at: new Date(), findings };
+  };
   return (
     <div class="stack" aria-live="polite">
       <button type="button" disabled={isRunning} onClick={() => run(check)}>
         {isRunning ? "Checking…" : "Check the host"}
       </button>
       <Refusal error={refusal} />
-      {result?.length === 0 && <p>Nothing on the host blocks its services.</p>}
-      {result !== undefined && result.length > 0 && (
+      {result && <p class="hint">As of {result.at.toLocaleTimeString()}.</p>}
+      {result?.findings.length === 0 && <p>Nothing on the host blocks its services.</p>}
+      {result !== undefined && result.findings.length > 0 && (
         <ul class="problems">
-          {result.map(({ part, text }) => (
+          {result.findings.map(({ part, text }) => (
             <li key={text} class={part === "nothing" || part === "speed" ? "warning" : "failing"}>
               <span>{text}</span>
             </li>

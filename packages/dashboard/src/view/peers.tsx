@@ -3,8 +3,8 @@ import { OpenTickets } from "../edit/tickets.tsx";
 import { millisText } from "../parts/format.ts";
 import { List } from "../parts/list.tsx";
 import { PeerBadge, peerWord } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 
 export function Peers({ state }: { readonly state: State }) {
   const { peers, services, overview } = state;
@@ -13,7 +13,6 @@ export function Peers({ state }: { readonly state: State }) {
     head: "Services",
     cell: ({ id }: Peer) => services.filter((one) => one.source_peer_id === id || one.target_peer_id === id).length,
     isNumber: true,
-    isExtra: true,
   };
   return (
     <>
@@ -37,6 +36,7 @@ export function Peers({ state }: { readonly state: State }) {
           },
           {
             head: "State",
+            isState: true,
             cell: (peer) => <PeerBadge peer={peer} site={siteById.get(peer.id)} />,
             text: (peer) => peerWord(peer, siteById.get(peer.id)),
           },
@@ -52,10 +52,9 @@ export function Peers({ state }: { readonly state: State }) {
             head: "LANs",
             cell: ({ id }) =>
               state.networks.flatMap(({ cidr, peer_ids }) => (peer_ids.includes(id) ? cidr : [])).join(", "),
-            isExtra: true,
           },
-          { head: "Address", cell: ({ address, addresses }) => address ?? addresses[0], isExtra: true },
-          { head: "Version", cell: ({ agent_version }) => agent_version, isExtra: true },
+          { head: "Address", cell: ({ address, addresses }) => address ?? addresses[0] },
+          { head: "Version", cell: ({ agent_version }) => agent_version },
         ]}
       />
       <OpenTickets state={state} />

@@ -1,313 +1,193 @@
-import type { Peer, RouteInput, Service } from "@arctic/client";
+/** Creates or changes a service. The agent validates the values, so they are sent as typed. */
+import type { Service } from "@arctic/client";
 import { isUnknownField } from "@arctic/client/portable";
-
-import { useState } from "preact/hooks";
-import { RequestError, request } from "../api/request.ts";
-import { Effects, effectsOfService } from "../edit/effects.tsx";
-import { Card, Field } from "../parts/parts.tsx";
-import { showSavedService } from "../state/live.ts";
+import { effectsBetween } from "@arctic/controlplane";
+import { mistakeAt, RequestError, request, unchangedSince } from "../api/request.ts";
+import { linesOf } from "../edit/effects.ts";
+import { gatewayField } from "../edit/gateway-field.ts";
+import { ChangeForm, type Draft, type Section } from "../form/change-form.tsx";
+import type { FieldSpec, Typed, TypedForm } from "../form/typed-form.ts";
+import type { State } from "../state/cluster.ts";
 import { nameOf } from "../state/names.ts";
-import type { State } from "../state/store.ts";
+import { hasScope } from "../state/rights.ts";
 
-/** The values of the form's fields. An empty string stands for an absent value. */
-interface Draft {
-  readonly name: string;
-  readonly source: string;
-  readonly target: string;
-  readonly routes: readonly {
-    readonly key: number;
-    readonly from: string;
-    readonly to: string;
-    readonly priority: string;
-    readonly weight: string;
-  }[];
-  readonly hasInterface: boolean;
-  readonly ipv4: string;
-  readonly ipv6: string;
-  readonly parent: string;
-  readonly isTransparent: boolean;
-  readonly followsRules: boolean;
-  readonly limit: string;
-}
+const SOURCE = "From the clients of";
+const TARGET = "To the networks of";
+const OWN_ADDRESS = "Own address";
+const LIMIT = "Limit for each direction";
+const ROUTE_LABELS = {
+  dest_cidr: "Destinations",
+  source_cidr: "Only clients in",
+  priority: "Priority",
+  weight: "Weight",
+};
+const INTERFACE_LABELS = {
+  desired_ipv4_cidr: "IPv4 address",
+  desired_ipv6_cidr: "IPv6 address",
+  interface_parent: "Parent interface",
+};
+const PLACEHOLDERS = {
+  dest_cidr: "192.168.2.0/24",
+  source_cidr: "any network",
+  priority: "0",
+  weight: "none",
+  desired_ipv4_cidr: "from DHCP",
+  desired_ipv6_cidr: "none",
+  interface_parent: "automatic",
+};
 
-/** Creates or changes a service. The agent validates the values as typed, and each error appears next to its field. */
-export function ServiceForm({ state, service }: { readonly state: State; readonly service?: Service }) {
-  const [draft, setDraft] = useState(() => draftFrom(service, state.peers));
-  // Keep the ETag that the draft is based on. Events replace `service` when another operator changes it.
-  const [etag = "*"] = useState(service?.etag);
-  const [refusal, setRefusal] = useState<RequestError>();
-  const [isSaving, setSaving] = useState(false);
-  const change = (next: Partial<Draft>) => setDraft({ ...draft, ...next });
-  const changeRoute = (key: number, next: Partial<Draft["routes"][number]>) =>
-    change({ routes: draft.routes.map((route) => (route.key === key ? { ...route, ...next } : route)) });
-  const usualName = service?.name ?? `to-${nameOf(state.peers, draft.target)}`;
-  const named = { ...draft, name: draft.name.trim() || usualName };
-  const problemOf = (field: string) => refusal?.problemOf(field);
-  const hasFieldError = refusal?.issues.some(({ path }) => FIELDS.test(path)) === true;
+const entriesOf = <Key extends string>(labels: Record<Key, string>) => Object.entries(labels) as [Key, string][];
+const inRow = (label: string, row: number): string => (row === 0 ? label : `${label} ${row + 1}`);
 
-  const save = async (event: Event) => {
-    event.preventDefault();
-    setSaving(true);
-    setRefusal(undefined);
-    try {
-      const reply =
-        service === undefined
-          ? request("POST", "/v1/services", {
-              body: { ...bodyFrom(named), source_peer_id: draft.source },
-              headers: { "if-none-match": "*" },
-            })
-          : request("PUT", `/v1/services/${service.id}`, {
-              body: bodyFrom(named, service),
-              headers: { "if-match": etag },
-            });
-      const saved = await showSavedService(reply);
-      location.hash = `#/services/${saved.id}`;
-    } catch (error) {
-      setSaving(false);
-      if (error instanceof RequestError) setRefusal(error);
-      else throw error;
-    }
-  };
-
+/** `id` is empty for a new service. */
+export function ServiceForm({ state, id }: { readonly state: State; readonly id: string }) {
+  const service = state.services.find((one) => one.id === id);
   return (
-    <form onSubmit={(event) => void save(event)}>
-      <div class="page-head">
-        <h1>{service === undefined ? "New service" : `Edit ${service.name}`}</h1>
-      </div>
-      <Card title="Traffic from one site to another">
-        <div class="fields">
-          <Field label="Name" problem={problemOf("name")}>
-            <input
-              placeholder={usualName}
-              maxLength={128}
-              value={draft.name}
-              onInput={(event) => change({ name: event.currentTarget.value })}
-            />
-          </Field>
-          <Field
-            label="From the clients of"
-            problem={problemOf("source_peer_id")}
-            hint={service && "To change this, create a new service."}
-          >
-            <PeerSelect
-              peers={state.peers}
-              value={draft.source}
-              isFixed={service !== undefined}
-              onChange={(source) => change({ source })}
-            />
-          </Field>
-          <Field label="To the networks of" problem={problemOf("target_peer_id")}>
-            <PeerSelect peers={state.peers} value={draft.target} onChange={(target) => change({ target })} />
-          </Field>
-        </div>
-        <fieldset class="routes">
-          <legend>Routes</legend>
-          {draft.routes.map(({ key, from, to, priority, weight }, index) => (
-            <div class="fields" key={key}>
-              <Field label="Destinations" problem={problemOf(`routes.${index}.dest_cidr`)}>
-                <input
-                  placeholder="192.168.2.0/24"
-                  value={to}
-                  onInput={(event) => changeRoute(key, { to: event.currentTarget.value })}
-                />
-              </Field>
-              <Field label="Only clients in" problem={problemOf(`routes.${index}.source_cidr`)}>
-                <input
-                  placeholder="any network"
-                  value={from}
-                  onInput={(event) => changeRoute(key, { from: event.currentTarget.value })}
-                />
-              </Field>
-              <Field label="Priority" problem={problemOf(`routes.${index}.priority`)}>
-                <input
-                  value={priority}
-                  onInput={(event) => changeRoute(key, { priority: event.currentTarget.value })}
-                />
-              </Field>
-              <Field label="Weight" problem={problemOf(`routes.${index}.weight`)}>
-                <input
-                  placeholder="none"
-                  value={weight}
-                  onInput={(event) => changeRoute(key, { weight: event.currentTarget.value })}
-                />
-              </Field>
-              <button
-                type="button"
-                class="quiet"
-                aria-label={`Remove the route to ${to || "nowhere"}`}
-                onClick={() => change({ routes: draft.routes.filter((route) => route.key !== key) })}
-              >
-                Remove
-              </button>
-            </div>
-          ))}
-          <button type="button" onClick={() => change({ routes: [...draft.routes, emptyRoute()] })}>
-            Add a route
-          </button>
-        </fieldset>
-      </Card>
-      <Card title="Options">
-        <Check
-          label="Give the service its own address in the clients' network"
-          isOn={draft.hasInterface}
-          onChange={(hasInterface) => change({ hasInterface, isTransparent: draft.isTransparent && hasInterface })}
-        />
-        {draft.hasInterface && (
-          <>
-            <div class="fields">
-              <Field label="IPv4 address" problem={problemOf("desired_ipv4_cidr")}>
-                <input
-                  placeholder="from DHCP"
-                  value={draft.ipv4}
-                  onInput={(event) => change({ ipv4: event.currentTarget.value })}
-                />
-              </Field>
-              <Field label="IPv6 address" problem={problemOf("desired_ipv6_cidr")}>
-                <input
-                  placeholder="none"
-                  value={draft.ipv6}
-                  onInput={(event) => change({ ipv6: event.currentTarget.value })}
-                />
-              </Field>
-              <Field label="Parent interface" problem={problemOf("interface_parent")}>
-                <input
-                  placeholder="automatic"
-                  value={draft.parent}
-                  onInput={(event) => change({ parent: event.currentTarget.value })}
-                />
-              </Field>
-            </div>
-            <Check
-              label="Servers see the clients' own addresses"
-              isOn={draft.isTransparent}
-              onChange={(isTransparent) => change({ isTransparent })}
-            />
-          </>
-        )}
-        <Check
-          label="Between the cluster's networks, carry only what the rules allow"
-          isOn={draft.followsRules}
-          onChange={(followsRules) => change({ followsRules })}
-        />
-        <Field label="Limit for each direction, in Mbit/s" problem={problemOf("bandwidth_limit_mbps")}>
-          <input
-            placeholder="no limit"
-            value={draft.limit}
-            onInput={(event) => change({ limit: event.currentTarget.value })}
-          />
-        </Field>
-      </Card>
-      {service === undefined && (
-        <Effects input={draft} read={() => effectsOfService({ ...bodyFrom(named), source_peer_id: draft.source })} />
-      )}
-      {refusal !== undefined && (
-        <p class="trouble" role="alert">
-          {hasFieldError ? "Not saved. Correct the marked fields." : `Not saved: ${refusal.message}`}
-          {isUnknownField(refusal) && ". The source peer does not know this setting: upgrade it."}
-          {service !== undefined && refusal.code === "PRECONDITION_FAILED" && ". Cancel, and edit it again."}
-        </p>
-      )}
-      <div class="actions">
-        <button type="submit" class="primary" disabled={isSaving}>
-          {isSaving ? "Saving…" : "Save"}
-        </button>
-        <a class="button" href={service === undefined ? "#/services" : `#/services/${service.id}`}>
-          Cancel
-        </a>
-      </div>
-    </form>
+    <ChangeForm
+      title={id === "" ? "New service" : `Edit ${service?.name ?? "the service"}`}
+      subject={id && "This service"}
+      item={service}
+      back={id === "" ? "#/services" : `#/services/${id}`}
+      mayWrite={hasScope(state, "services.write")}
+      sections={(old, typed) => sectionsOf(state, old, typed)}
+      review={(form, old) => review(state, form, old)}
+      onSaved={(saved) => location.assign(`#/services/${saved.id}`)}
+    />
   );
 }
 
-/** Matches the body paths that have their own form field. */
-const FIELDS =
-  /^body\.(name|source_peer_id|target_peer_id|desired_ipv[46]_cidr|interface_parent|bandwidth_limit_mbps|routes\.\d+\.\w+)$/;
-
-function draftFrom(service: Service | undefined, peers: readonly Peer[]): Draft {
-  const source = service?.source_peer_id ?? peers.find(({ is_local }) => is_local)?.id ?? "";
-  return {
-    name: service?.name ?? "",
-    source,
-    target: service?.target_peer_id ?? peers.find(({ id }) => id !== source)?.id ?? "",
-    routes: (service?.routes ?? [{ priority: 0 } as RouteInput]).map(
-      ({ source_cidr = "", dest_cidr = "", priority, weight }) => ({
-        ...emptyRoute(),
-        from: source_cidr,
-        to: dest_cidr,
-        priority: String(priority),
-        weight: String(weight ?? ""),
-      }),
-    ),
-    hasInterface: service?.requires_interface ?? false,
-    ipv4: service?.desired_ipv4_cidr ?? "",
-    ipv6: service?.desired_ipv6_cidr ?? "",
-    parent: service?.interface_parent ?? "",
-    isTransparent: service?.fully_transparent ?? false,
-    followsRules: service?.follows_rules ?? true,
-    limit: service === undefined || service.bandwidth_limit_mbps === 0 ? "" : String(service.bandwidth_limit_mbps),
-  };
-}
-
-let lastKey = 0;
-
-function emptyRoute(): Draft["routes"][number] {
-  lastKey += 1;
-  return { key: lastKey, from: "", to: "", priority: "0", weight: "" };
-}
-
-function bodyFrom(draft: Draft, service?: Service) {
-  const [ipv4, ipv6, parent] = [draft.ipv4, draft.ipv6, draft.parent].map((text) =>
-    draft.hasInterface ? text.trim() : "",
-  );
-  const given = (name: string, value = "", current?: string) =>
-    value !== "" ? { [name]: value } : current === undefined ? {} : { [name]: null };
-  return {
-    name: draft.name,
-    target_peer_id: draft.target,
-    routes: draft.routes.map(({ from, to, priority, weight }) => ({
-      priority: priority.trim() || 0,
-      ...given("weight", weight.trim()),
-      ...given("source_cidr", from.trim()),
-      ...given("dest_cidr", to.trim()),
+function sectionsOf({ peers }: State, service: Service | undefined, typed: Typed): Section[] {
+  const source = service?.source_peer_id ?? peers.find(({ is_local }) => is_local)?.id;
+  const target = service?.target_peer_id ?? peers.find(({ id }) => id !== source)?.id ?? "";
+  const ends = [
+    {
+      label: "Name",
+      path: "name",
+      placeholder: service?.name ?? `to-${nameOf(peers, String(typed[TARGET] ?? target))}`,
+      initial: service?.name,
+    },
+    {
+      ...gatewayField(SOURCE, "source_peer_id", peers, source),
+      isFixed: service !== undefined,
+      hint: service && "To change this, create a new service",
+    },
+    gatewayField(TARGET, "target_peer_id", peers, target),
+  ];
+  const hasInterface = service?.requires_interface === true;
+  const ofInterface = [
+    ...entriesOf(INTERFACE_LABELS).map(([path, label]) => ({
+      label,
+      path,
+      placeholder: PLACEHOLDERS[path],
+      initial: service?.[path],
     })),
-    requires_interface: draft.hasInterface,
-    fully_transparent: draft.isTransparent,
-    // A 0.8 source peer refuses the field, so send it only if it changes.
-    ...(draft.followsRules !== (service?.follows_rules ?? true) && { follows_rules: draft.followsRules }),
-    bandwidth_limit_mbps: draft.limit.trim() || 0,
-    ...given("desired_ipv4_cidr", ipv4, service?.desired_ipv4_cidr),
-    ...given("desired_ipv6_cidr", ipv6, service?.desired_ipv6_cidr),
-    ...given("interface_parent", parent, service?.interface_parent),
+    {
+      label: "Transparent",
+      path: "fully_transparent",
+      hint: "Servers see the clients' own addresses",
+      initial: service?.fully_transparent === true,
+    },
+  ];
+  const options = [
+    { label: OWN_ADDRESS, hint: "In the clients' network", initial: hasInterface },
+    ...((typed[OWN_ADDRESS] ?? hasInterface) ? ofInterface : []),
+    {
+      label: "Follows the rules",
+      hint: "Between the cluster's networks, it carries only what the rules allow",
+      initial: service?.follows_rules ?? true,
+    },
+    {
+      label: LIMIT,
+      path: "bandwidth_limit_mbps",
+      hint: "In Mbit/s",
+      placeholder: "no limit",
+      initial: String(service?.bandwidth_limit_mbps || ""),
+    },
+  ];
+  return [
+    { title: "Traffic from one site to another", fields: ends },
+    ...routeSections(service, typed),
+    { title: "Options", fields: options },
+  ];
+}
+
+/** Offers one empty route after the last one. */
+function routeSections(service: Service | undefined, typed: Typed): Section[] {
+  const { routes = [] } = service ?? {};
+  const isTyped = (row: number): boolean => Object.values(ROUTE_LABELS).some((label) => inRow(label, row) in typed);
+  let count = routes.length;
+  while (isTyped(count)) count += 1;
+  const fieldsOf = (row: number): FieldSpec[] =>
+    entriesOf(ROUTE_LABELS).map(([field, label]) => ({
+      label: inRow(label, row),
+      placeholder: PLACEHOLDERS[field],
+      initial: String(routes[row]?.[field] || ""),
+    }));
+  return Array.from({ length: count + 1 }, (_, row) => ({
+    title: `Route ${row + 1}`,
+    fields: fieldsOf(row),
+    note: row === 0 && count > 0 && "To remove a route, empty its fields.",
+  }));
+}
+
+async function review({ peers }: State, form: TypedForm, old: Service | undefined): Promise<Draft<Service>> {
+  const { routes, rows } = routesIn(form);
+  const terms = {
+    name: form.text("Name") || (old?.name ?? `to-${nameOf(peers, form.text(TARGET))}`),
+    target_peer_id: form.text(TARGET),
+    routes,
+    requires_interface: form.isOn(OWN_ADDRESS),
+    fully_transparent: form.isOn("Transparent"),
+    bandwidth_limit_mbps: form.text(LIMIT) || 0,
+    ...Object.fromEntries(entriesOf(INTERFACE_LABELS).map(([field, label]) => [field, form.text(label) || undefined])),
   };
+  const follows_rules = form.isOn("Follows the rules");
+  const source_peer_id = form.text(SOURCE);
+  const explain = (error: unknown): never => {
+    throw error instanceof RequestError ? explained(error, rows) : error;
+  };
+  const opening = await request("POST", "/v1/services/check", {
+    body: { ...terms, source_peer_id, follows_rules },
+  }).catch(explain);
+  const removed = entriesOf(INTERFACE_LABELS).filter(([field, label]) => old?.[field] && form.text(label) === "");
+  const body = {
+    ...terms,
+    ...Object.fromEntries(removed.map(([field]) => [field, null])),
+    // A 0.8 source peer refuses the field, so send it only if it changes.
+    ...(follows_rules !== (old?.follows_rules ?? true) && { follows_rules }),
+  };
+  const headers = unchangedSince(old && (old.etag ?? "*"));
+  const send = (): Promise<Service> =>
+    old === undefined
+      ? request("POST", "/v1/services", { body: { ...body, source_peer_id }, headers })
+      : request("PUT", `/v1/services/${old.id}`, { body, headers });
+  const carried = routes.map(
+    ({ source_cidr = "any client", dest_cidr = "any address" }) => `Carries ${source_cidr} → ${dest_cidr}.`,
+  );
+  return { effects: [carried, ...linesOf(effectsBetween(old, opening))], save: () => send().catch(explain) };
 }
 
-function Check({ label, isOn, onChange }: { label: string; isOn: boolean; onChange: (isOn: boolean) => void }) {
-  return (
-    <label class="check">
-      <input type="checkbox" checked={isOn} onChange={(event) => onChange(event.currentTarget.checked)} />
-      {label}
-    </label>
-  );
+/** Returns the routes that are not empty, and the row of each. */
+function routesIn(form: TypedForm): { routes: Record<string, string | number | undefined>[]; rows: number[] } {
+  const routes = [];
+  const rows = [];
+  for (let row = 0; form.has(inRow(ROUTE_LABELS.dest_cidr, row)); row += 1) {
+    const given = entriesOf(ROUTE_LABELS).map(([field, label]) => [field, form.text(inRow(label, row))]);
+    const route = Object.fromEntries(given.filter(([, text]) => text !== ""));
+    if (Object.keys(route).length === 0) continue;
+    if (route.dest_cidr === undefined && route.source_cidr === undefined)
+      throw mistakeAt(inRow(ROUTE_LABELS.dest_cidr, row), "Enter the route's destinations or its clients.");
+    routes.push({ priority: 0, ...route });
+    rows.push(row);
+  }
+  return { routes, rows };
 }
 
-function PeerSelect(props: {
-  peers: readonly Peer[];
-  value: string;
-  isFixed?: boolean;
-  onChange: (id: string) => void;
-}) {
-  return (
-    <select
-      required
-      disabled={props.isFixed ?? false}
-      value={props.value}
-      onChange={(event) => props.onChange(event.currentTarget.value)}
-    >
-      {props.peers.map(({ id, name }) => (
-        <option key={id} value={id}>
-          {name}
-        </option>
-      ))}
-    </select>
-  );
+/** The request has no empty routes, so its numbers differ from the form's. */
+function explained(refusal: RequestError, rows: readonly number[]): Error {
+  if (isUnknownField(refusal)) return new Error("The source peer does not know one of these settings. Upgrade it.");
+  const { path = "", message = "" } = refusal.issues[0] ?? {};
+  const [list, at, field = "dest_cidr"] = path.split(".");
+  const row = list === "routes" ? rows[Number(at)] : undefined;
+  return row === undefined ? refusal : mistakeAt(inRow(ROUTE_LABELS[field as keyof typeof ROUTE_LABELS], row), message);
 }

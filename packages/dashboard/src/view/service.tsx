@@ -1,15 +1,16 @@
 import type { Service } from "@arctic/client";
-import { bytesText } from "@arctic/client/portable";
-import { useEffect, useRef, useState } from "preact/hooks";
-import { request } from "../api/request.ts";
-import { useAction } from "../api/use-action.ts";
-import { linesOf } from "../edit/effects.tsx";
-import { Lines } from "../parts/confirm.tsx";
-import { Card, DescriptionList, Refusal, StateBadge, Table } from "../parts/parts.tsx";
-import { setService } from "../state/live.ts";
+import { agoText, bytesText } from "@arctic/client/portable";
+import { effectsBetween } from "@arctic/controlplane";
+import { type Read, useReading } from "../api/readings.ts";
+import { request, unchangedSince } from "../api/request.ts";
+import { linesOf } from "../edit/effects.ts";
+import { Confirm, type Question } from "../parts/confirm.tsx";
+import { Lines } from "../parts/folded.tsx";
+import { timeText } from "../parts/format.ts";
+import { Card, DescriptionList, StateBadge, Table } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 import { type Sample, TrafficChart } from "./chart.tsx";
 
 const READ_EVERY_MS = 2_000;
@@ -18,7 +19,7 @@ const KEPT_SAMPLES = 150;
 export function ServicePage({ state, service }: { readonly state: State; readonly service: Service }) {
   const { peers } = state;
   const { reason } = service;
-  const { samples, latest } = useTraffic(service);
+  const { samples, latest } = useTraffic(state, service);
   const source = service.source_peer_id;
   const target = service.target_peer_id;
   const { pegasus, tempest } = latest?.traffic ?? {};
@@ -31,7 +32,7 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
             <a class="button" href={`#/services/${service.id}/edit`}>
               Edit
             </a>
-            <DeleteButton service={service} />
+            <Confirm verb="Delete" ask={() => deletion(service)} />
           </div>
         )}
       </div>
@@ -44,15 +45,17 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
             ["Limit", service.bandwidth_limit_mbps > 0 && `${service.bandwidth_limit_mbps} Mbit/s in each direction`],
             [
               "Own address",
-              service.requires_interface && (service.desired_ipv4_cidr ?? service.desired_ipv6_cidr ?? "from DHCP"),
+              service.requires_interface &&
+                ([service.desired_ipv4_cidr, service.desired_ipv6_cidr].filter(Boolean).join(", ") || "from DHCP"),
             ],
             ["Parent interface", service.requires_interface && service.interface_parent],
+            ["Last probe", latest?.probed_at && agoText(latest.probed_at, Date.now())],
+            ["Approval", service.approval === "missing" && "missing"],
+            ["Follows the rules", service.follows_rules ? "yes" : "no"],
             [
-              "Last probe",
-              latest?.probed_at &&
-                `${Math.max(0, Math.round((Date.now() - Date.parse(latest.probed_at)) / 1000))} s ago`,
+              "Open without a rule",
+              service.opens.length === 0 ? "nothing" : <Lines lines={[service.opens]} shown={3} />,
             ],
-            ["Open without a rule", service.opens.join("; ") || "nothing"],
             ["Servers see", service.fully_transparent ? "the client's address" : "the address of the target peer"],
             ["Connections", pegasus && `${pegasus.flows_open} open, ${pegasus.flows_total} since the start`],
             [
@@ -61,13 +64,17 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
             ],
             [
               "Other traffic",
-              tempest && `${bytesText(tempest.bytes_in)} from clients, ${bytesText(tempest.bytes_out)} to clients`,
+              tempest &&
+                `${tempest.packets_in} packets (${bytesText(tempest.bytes_in)}) from clients, ${tempest.packets_out} (${bytesText(tempest.bytes_out)}) to clients`,
             ],
+            ["TCP between peers", service.transport_type],
+            ["Created", timeText(service.created_at)],
+            ["Id", <code>{service.id}</code>],
           ]}
         />
       </Card>
       <Card title="Traffic">
-        <TrafficChart samples={samples} names={["from clients", "to clients"]} />
+        <TrafficChart samples={samples} isCurrent={latest !== undefined} names={["from clients", "to clients"]} />
       </Card>
       <Card title="Routes">
         {service.routes.length === 0 ? (
@@ -81,6 +88,8 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
               { head: "Clients in", cell: ({ source_cidr }) => source_cidr ?? "any network" },
               { head: "Destinations", cell: ({ dest_cidr }) => dest_cidr ?? "any" },
               { head: "Priority", cell: ({ priority }) => priority, isNumber: true },
+              { head: "Weight", cell: ({ weight }) => weight, isNumber: true },
+              { head: "Id", cell: ({ route_id }) => route_id, isNumber: true },
             ]}
           />
         )}
@@ -89,68 +98,46 @@ export function ServicePage({ state, service }: { readonly state: State; readonl
   );
 }
 
-/** Asks the source peer for the service's traffic while the page is open. */
-function useTraffic({ id, source_peer_id }: Service) {
-  const [latest, setLatest] = useState<Service>();
-  const [samples, setSamples] = useState<readonly Sample[]>([]);
-  const before = useRef<{ readonly at: number; readonly bytes: readonly [number, number] }>(undefined);
-  useEffect(() => {
-    const read = async () => {
-      if (document.hidden) return;
-      const service = await request("GET", `/v1/services/${id}`, { peer: source_peer_id }).catch(() => undefined);
-      if (service?.traffic === undefined) return;
-      setLatest(service);
-      const { pegasus, tempest } = service.traffic;
-      const now = {
-        at: Date.now(),
-        bytes: [pegasus.bytes_in + tempest.bytes_in, pegasus.bytes_out + tempest.bytes_out] as const,
-      };
-      const last = before.current;
-      before.current = now;
-      if (last === undefined) return;
-      const rate = (side: 0 | 1) => (Math.max(0, now.bytes[side] - last.bytes[side]) * 8_000) / (now.at - last.at);
-      setSamples((all) => [...all, { at: now.at, values: [rate(0), rate(1)] as const }].slice(-KEPT_SAMPLES));
-    };
-    void read();
-    const timer = setInterval(read, READ_EVERY_MS);
-    return () => clearInterval(timer);
-  }, [id, source_peer_id]);
-  return { latest, samples };
+interface Traffic {
+  readonly service: Service;
+  readonly at: number;
+  readonly samples: readonly Sample[];
 }
 
-function DeleteButton({ service }: { readonly service: Service }) {
-  const dialog = useRef<HTMLDialogElement>(null);
-  const { refusal, run } = useAction<void>();
-  // Keep the ETag from when the dialog opened. Events replace `service` when another operator changes it.
-  const etag = useRef("*");
-  const ask = (): void => {
-    etag.current = service.etag ?? "*";
-    run(async () => dialog.current?.showModal());
+/** Asks the source peer for the service's traffic. `latest` is absent while that peer does not answer. */
+function useTraffic(
+  { peers }: State,
+  { id, source_peer_id }: Service,
+): { latest?: Service | undefined; samples: readonly Sample[] } {
+  const read: Read<Traffic> = async (before) => {
+    const service = await request("GET", `/v1/services/${id}`, { peer: source_peer_id });
+    const at = Date.now();
+    if (before?.service.traffic === undefined || service.traffic === undefined)
+      return { service, at, samples: before?.samples ?? [] };
+    const rate = (field: "bytes_in" | "bytes_out"): number =>
+      (Math.max(0, bytesOf(service, field) - bytesOf(before.service, field)) * 8_000) / (at - before.at);
+    const sample = { at, values: [rate("bytes_in"), rate("bytes_out")] as const };
+    return { service, at, samples: [...before.samples, sample].slice(-KEPT_SAMPLES) };
   };
-  const remove = async (): Promise<void> => {
-    await request("DELETE", `/v1/services/${service.id}`, { headers: { "if-match": etag.current } });
-    location.hash = "#/services";
-    setService(service.id, undefined);
+  const isEnabled = peers.some((peer) => peer.id === source_peer_id && peer.is_down !== true);
+  const { value, last } = useReading(["traffic", id], read, { source: "remote", everyMs: READ_EVERY_MS, isEnabled });
+  const isCurrent = value?.service.traffic !== undefined && Date.now() - value.at < 3 * READ_EVERY_MS;
+  return { latest: isCurrent ? value.service : undefined, samples: last?.samples ?? NO_SAMPLES };
+}
+
+const NO_SAMPLES: readonly Sample[] = [];
+
+function bytesOf({ traffic }: Service, field: "bytes_in" | "bytes_out"): number {
+  return traffic === undefined ? 0 : traffic.pegasus[field] + traffic.tempest[field];
+}
+
+function deletion(service: Service): Question {
+  return {
+    title: `Delete ${service.name}?`,
+    lines: ["The connections that it carries end at once.", ...linesOf(effectsBetween(service, undefined))],
+    act: async () => {
+      await request("DELETE", `/v1/services/${service.id}`, { headers: unchangedSince(service.etag ?? "*") });
+      location.replace("#/services");
+    },
   };
-  return (
-    <>
-      <button type="button" class="danger" onClick={ask}>
-        Delete
-      </button>
-      <dialog ref={dialog} aria-labelledby="delete-title">
-        <h2 id="delete-title">Delete {service.name}?</h2>
-        <p>Its connections end at once, and its clients no longer reach the other network.</p>
-        <Lines lines={linesOf({ opens: service.closes, closes: service.opens })} />
-        <Refusal error={refusal} />
-        <div class="actions">
-          <button type="button" onClick={() => dialog.current?.close()}>
-            Keep it
-          </button>
-          <button type="button" class="danger" onClick={() => run(remove)}>
-            Delete
-          </button>
-        </div>
-      </dialog>
-    </>
-  );
 }

@@ -1,9 +1,10 @@
 import type { Service } from "@arctic/client";
+import { Folded } from "../parts/folded.tsx";
 import { List } from "../parts/list.tsx";
 import { StateBadge } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
-import type { State } from "../state/store.ts";
 
 export function Services({ state }: { readonly state: State }) {
   const { services } = state;
@@ -35,23 +36,31 @@ export function ServiceTable({ state, services }: { readonly state: State; reado
       keyOf={({ id }) => id}
       columns={[
         { head: "Name", cell: ({ id, name }) => <a href={`#/services/${id}`}>{name}</a>, text: ({ name }) => name },
-        { head: "State", cell: (service) => <StateBadge state={service.state} />, text: (service) => service.state },
+        {
+          head: "State",
+          isState: true,
+          cell: (service) => <StateBadge state={service.state} />,
+          text: (service) => service.state,
+        },
         { head: "From", cell: (service) => nameOf(peers, service.source_peer_id) },
         { head: "To", cell: (service) => nameOf(peers, service.target_peer_id) },
+        { head: "Limit", cell: ({ bandwidth_limit_mbps: limit }) => (limit > 0 ? `${limit} Mbit/s` : "") },
         {
           head: "Destinations",
-          isExtra: true,
           text: ({ routes }) =>
             routes
               .flatMap(({ dest_cidr, source_cidr }) => [dest_cidr, source_cidr])
               .join(" ")
               .trim(),
-          cell: ({ routes, requires_interface }) =>
-            routes.length === 0
-              ? requires_interface
-                ? "by its own address"
-                : "none"
-              : `${routes[0]?.dest_cidr ?? "any"}${routes.length > 1 ? ` and ${routes.length - 1} more` : ""}`,
+          cell: ({ routes, requires_interface }) => {
+            if (routes.length === 0) return requires_interface ? "by its own address" : "none";
+            const destinations = routes.map(({ dest_cidr = "any" }) => dest_cidr);
+            return (
+              <Folded items={destinations} shown={2}>
+                {(some) => some.join(", ")}
+              </Folded>
+            );
+          },
         },
       ]}
     />

@@ -10,13 +10,15 @@ import {
 } from "@arctic/controlplane";
 import { networksOfDevice } from "@arctic/core/access";
 import { parseAnyAddress } from "@arctic/core/cidr";
+import { pollOf } from "../api/gateway-replies.ts";
 import { request } from "../api/request.ts";
-import { useAction } from "../api/use-action.ts";
+import { readOnePort } from "../form/ports.ts";
+import { SearchForm } from "../form/search-form.tsx";
+import type { FieldSpec, TypedForm } from "../form/typed-form.ts";
 import { Finding } from "../parts/finding.tsx";
-import { NameInput } from "../parts/name-input.tsx";
-import { Card, Field, Refusal, StateBadge, Table } from "../parts/parts.tsx";
+import { Card, StateBadge, Table } from "../parts/parts.tsx";
+import type { State } from "../state/cluster.ts";
 import { hostNames, nameOf } from "../state/names.ts";
-import type { State } from "../state/store.ts";
 
 interface Traced extends Trace {
   readonly entry: Peer;
@@ -27,68 +29,32 @@ const STATUS_TEXT = { ok: "ok", failing: "failing", unknown: "not tested" } as c
 
 /** Follows one connection through the cluster, as `arctic trace` does. */
 export function TracePage({ state }: { readonly state: State }) {
-  const { isRunning, result, refusal, run } = useAction<Traced>();
+  const names = hostNames(state);
+  const optionsOf = (
+    none: string,
+    items: readonly { readonly id: string; readonly name: string }[],
+  ): NonNullable<FieldSpec["options"]> => [["", none], ...items.map(({ id, name }) => [id, name] as const)];
   const withAddress = state.services.filter(({ requires_interface }) => requires_interface);
-  const start = (event: Event): void => {
-    event.preventDefault();
-    const form = new FormData(event.currentTarget as HTMLFormElement);
-    run(() => runTrace(state, (name) => String(form.get(name) ?? "").trim() || undefined));
+  const service = {
+    label: "Service",
+    hint: "If the client uses its address as the gateway",
+    options: optionsOf("none", withAddress),
   };
+  const fields = [
+    { label: "Client", path: "source", names, placeholder: "address or name" },
+    { label: "At the site", options: optionsOf("automatic", state.peers) },
+    { label: "Server", path: "destination", names, isRequired: true, placeholder: "192.168.2.10 or a name" },
+    { label: "Port", path: "port", hint: "Leave empty for a ping", placeholder: "443, udp/53 or ssh" },
+    ...(withAddress.length > 0 ? [service] : []),
+  ];
   return (
     <>
       <div class="page-head">
         <h1>Trace a connection</h1>
       </div>
-      <form onSubmit={start}>
-        <div class="card fields">
-          <Field label="Client" problem={refusal?.problemOf("source")}>
-            <NameInput names={hostNames(state)} name="source" placeholder="address or name" />
-          </Field>
-          <Field label="At the site">
-            <select name="entry">
-              <option value="">automatic</option>
-              {state.peers.map(({ id, name }) => (
-                <option key={id} value={id}>
-                  {name}
-                </option>
-              ))}
-            </select>
-          </Field>
-          <Field label="Server" problem={refusal?.problemOf("destination")}>
-            <NameInput names={hostNames(state)} name="destination" required placeholder="192.168.2.10 or a name" />
-          </Field>
-          <Field label="Port" problem={refusal?.problemOf("port")}>
-            <input name="port" inputMode="numeric" placeholder="none: ping" />
-          </Field>
-          <Field label="Protocol">
-            <select name="protocol">
-              <option value="">automatic</option>
-              <option value="tcp">TCP</option>
-              <option value="udp">UDP</option>
-              <option value="icmp">ICMP</option>
-            </select>
-          </Field>
-          {withAddress.length > 0 && (
-            <Field label="Service" hint="If the client uses its address as the gateway">
-              <select name="service">
-                <option value="">none</option>
-                {withAddress.map(({ id, name }) => (
-                  <option key={id} value={id}>
-                    {name}
-                  </option>
-                ))}
-              </select>
-            </Field>
-          )}
-        </div>
-        <div class="actions">
-          <button type="submit" class="primary" disabled={isRunning}>
-            {isRunning ? "Tracing…" : "Trace"}
-          </button>
-        </div>
-      </form>
-      <Refusal error={refusal} />
-      <div aria-live="polite">{result !== undefined && <Hops traced={result} />}</div>
+      <SearchForm verb="Trace" fields={fields} ask={(form) => runTrace(state, form)}>
+        {(traced) => <Hops traced={traced} />}
+      </SearchForm>
     </>
   );
 }
@@ -113,35 +79,38 @@ function Hops({ traced }: { readonly traced: Traced }) {
 }
 
 /** Runs the trace. The agent validates the values, so they are sent as typed. */
-async function runTrace(
-  { peers, networks: named, devices, reportByPeer }: State,
-  typed: (field: string) => string | undefined,
-): Promise<Traced> {
+async function runTrace({ peers, networks, devices }: State, form: TypedForm): Promise<Traced> {
+  const typed = (label: string): string | undefined => form.text(label) || undefined;
+  const [protocol, port] = (form.text("Port") === "" ? "icmp" : form.one("Port", readOnePort)).split("/");
   // Resolve device names here: the client's address determines the entry gateway, and not every gateway accepts
   // names.
   const addressIn = (field: string) =>
     devices.find(({ name }) => name === typed(field)?.toLowerCase())?.address ?? typed(field);
   const tracer = tracerOf(peers);
-  const client = addressIn("source");
-  const destination = addressIn("destination") ?? "";
+  const client = addressIn("Client");
+  const destination = addressIn("Server") ?? "";
   const isNamed = client !== undefined && parseAnyAddress(client) === undefined;
   // The trace itself reports a client that is not a valid name.
   const [source = client] = isNamed ? await clientAddresses(addressesOf, client, destination).catch(() => []) : [];
-  const port = typed("port");
-  const protocol = typed("protocol") ?? (port === undefined ? "icmp" : "tcp");
-  const asked = { source, destination, port, protocol, service_id: typed("service") } as TraceRequest;
-  const networks = peers.map((peer) => ({
-    peer,
-    cidrs: reportByPeer.get(peer.id)?.networks.map(({ cidr }) => cidr) ?? [],
-  }));
+  const asked = { source, destination, port, protocol, service_id: typed("Service") } as TraceRequest;
   const entry =
-    peers.find(({ id }) => id === typed("entry")) ??
-    gatewayFor(source ?? "", [...named, ...devices.map(atSessionGateway).flatMap(networksOfDevice)], peers) ??
-    entryFor(source ?? "", networks) ??
+    peers.find(({ id }) => id === typed("At the site")) ??
+    gatewayFor(source ?? "", [...networks, ...devices.map(atSessionGateway).flatMap(networksOfDevice)], peers) ??
+    (source === undefined ? undefined : entryFor(source, await attachedNetworks(peers))) ??
     peers.find(({ is_local }) => is_local);
   if (entry === undefined) throw new Error("this peer is no longer a member of the cluster");
   if (entry.is_down) return { source, hops: [deadGatewayHop(entry)], entry, asked };
   return { ...(await traceBothEnds(tracer, entry.id, asked)), entry, asked };
+}
+
+const REPORT_PATIENCE_MS = 3_000;
+
+async function attachedNetworks(peers: readonly Peer[]): Promise<{ peer: Peer; cidrs: string[] }[]> {
+  const replies = await pollOf("/v1/report", REPORT_PATIENCE_MS)(peers);
+  return peers.map((peer, at) => {
+    const reply = replies[at];
+    return { peer, cidrs: reply?.state === "answered" ? reply.value.networks.map(({ cidr }) => cidr) : [] };
+  });
 }
 
 function tracerOf(peers: readonly Peer[]): Parameters<typeof traceBothEnds>[0] {

@@ -1,6 +1,7 @@
+import type { Report } from "@arctic/client";
 import { expect, it } from "vitest";
 import { freeNameLike, unusedLanOf } from "../../src/edit/likely.ts";
-import type { State } from "../../src/state/store.ts";
+import type { State } from "../../src/state/cluster.ts";
 
 it("derives a name that is free", () => {
   expect(freeNameLike("Zürich", [{ name: "zurich" }])).toBe("zurich-2");
@@ -16,9 +17,10 @@ it("suggests a LAN that is private and unused, and is neither an uplink nor a br
     lan1: "10.2.0.1/24",
   };
   const report = {
+    peer_id: "hq",
     networks: Object.entries(attached).map(([link, cidr]) => ({ link, cidr })),
     uplinks: [{ name: "wan0" }],
   };
-  const state = { reportByPeer: new Map([["hq", report]]), networks: [{ cidr: "10.1.0.0/24", peer_ids: ["hq"] }] };
-  expect(unusedLanOf(state as unknown as State, "hq")).toBe("10.2.0.0/24");
+  const state = { networks: [{ cidr: "10.1.0.0/24", peer_ids: ["hq"] }] };
+  expect(unusedLanOf(state as unknown as State, report as unknown as Report)).toBe("10.2.0.0/24");
 });

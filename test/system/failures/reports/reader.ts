@@ -90,7 +90,7 @@ async function readMap(): Promise<{ sites: string[]; paths: string[] }> {
   const { sites } = await client.getOverview();
   const asked = sites.filter(({ state }) => state === "up").map(({ id }) => client.viaPeer(id).getReport());
   const reports = (await Promise.allSettled(asked)).flatMap((one) => (one.status === "fulfilled" ? one.value : []));
-  const paths = pathsIn({ reportByPeer: new Map(reports.map((report) => [report.peer_id, report])) });
+  const paths = pathsIn(reports);
   return {
     sites: sites.map((site) => `${siteState(site)} ${site.name}`),
     paths: paths.flatMap(({ condition, reporter_id, peer_id }) =>

@@ -13,7 +13,12 @@ export const linkHistoryHandlers: Pick<Handlers, "getLinkHistory"> = {
       const end = `${until === now ? "this peer's current time" : "until"}, ${rfc3339FromMs(until)}`;
       throw new Refusal("INVALID_REQUEST", `query.since: ${query.since} is after ${end}: choose an earlier start`);
     }
-    const selection = { peerId: query.peer_id, uplink: query.uplink, withPoints: query.points === "true" };
+    const selection = {
+      peerId: query.peer_id,
+      uplink: query.uplink,
+      withOutages: query.outages === "true",
+      withPoints: query.points === "true",
+    };
     try {
       return reply(context.linkHistory.query({ since, until, ...selection }));
     } catch (error) {

@@ -46,7 +46,11 @@ export const deviceHandlers: Pick<
     const { next_cursor } = pageOf(sorted, ({ name }) => name, { ...call.query, limit: devices.length });
     return reply({ devices, range, is_range_set: peer.policy.deviceRange !== undefined, next_cursor });
   },
-  getDevice: (call) => reply(withTunnel(call)),
+  getDevice: async (call) => {
+    const device = existing("device", call.params.name, call.peer().policy.allDevices);
+    const seen = await statusOf(call, [device]);
+    return reply({ ...withTunnel(call), status: seen(device) });
+  },
   putDevice: async (call) => {
     const { name } = call.params;
     const change = { type: "device", name, value: call.body } as const;
@@ -123,7 +127,7 @@ function fitting<T>(items: readonly T[], describe: (item: T) => Device): Device[
 /**
  * Returns a lookup of handshakes and traffic. Only a device's own gateway knows them, so other devices have no status.
  */
-async function statusOf(call: Call<"listDevices">, devices: readonly DeviceValue[]) {
+async function statusOf(call: Call<"listDevices" | "getDevice">, devices: readonly DeviceValue[]) {
   const isOwn = (device: DeviceValue) => call.peer().policy.sessions.gatewayOf(device) === call.peer().identity.peerId;
   const ask = () => askDataplane(call, (dataplane) => dataplane.devices({})).catch(() => undefined);
   const report: DeviceReport | undefined = devices.some(isOwn) ? await ask() : undefined;

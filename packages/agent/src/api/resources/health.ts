@@ -1,5 +1,6 @@
 import type { Check, Readiness } from "@arctic/client/schema";
 import { entryOf } from "@arctic/controlplane";
+import { isDown } from "@arctic/controlplane/agent";
 import { type Millis, rfc3339FromMs } from "@arctic/core";
 import { type Fault, faultText } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
@@ -62,9 +63,8 @@ function unreached(peer: LocalPeer): string | undefined {
   const others = peer.otherAgents();
   if (others.length > 0 && others.every((view) => view.link === undefined))
     return "there is no link to any other member at the moment";
-  const away = others
-    .filter((view) => view.reachability === "unreachable")
-    .map(({ peerId }) => peer.nameOf(peerId) || peerId);
+  // Two branches behind NAT never reach each other, and that is no fault while other members reach both.
+  const away = others.filter(isDown).map(({ peerId }) => peer.nameOf(peerId) || peerId);
   return away.length === 0 ? undefined : `not reachable from here: ${away.join(", ")}`;
 }
 

@@ -41,23 +41,28 @@ export function peersWithoutAgent(peer: LocalPeer): Set<string> {
 }
 
 /**
- * Returns the best state of the paths into each of this host's networks, keyed by the network's first name. Paths from
- * sites that are down are ignored.
+ * Returns the best state of the paths into each of this host's networks, keyed by the network's first name. A network that
+ * only opens connections has the state of the paths out of it. Paths to and from sites that are down are ignored.
  */
 export function ownNetworkStates(peer: LocalPeer): NonNullable<StateReport["networks"]> {
   const { identity, dataplane, node, policy } = peer;
-  const ways = dataplane.planned.filter(({ is_filtered, role, peer_id }) => {
-    const view = is_filtered && role === "exit" ? node.peers.get(peer_id as PeerId) : undefined;
+  const { access, rules } = policy;
+  const legs = dataplane.planned.filter(({ is_filtered, peer_id }) => {
+    const view = is_filtered ? node.peers.get(peer_id as PeerId) : undefined;
     return view?.standing === "member" && !isDown(view);
   });
-  const waysByName = Map.groupBy(ways, ({ name }) => name);
-  const own = policy.access.networks.filter(({ peer_ids }) => peer_ids.includes(identity.peerId));
+  const { entry = [], exit = [] } = Object.groupBy(legs, ({ role }) => role);
+  const exitsByName = Map.groupBy(exit, ({ name }) => name);
+  const isClient = (network: string): boolean =>
+    rules.some((rule) =>
+      access.resolve(rule).from.some(({ networks }) => networks.some(({ name }) => name === network)),
+    );
+  const own = access.networks.filter(({ peer_ids }) => peer_ids.includes(identity.peerId));
   return Object.fromEntries(
-    own.flatMap(({ name, first_name = name }) => {
-      const seen = waysByName
-        .get(legNameInto(name))
-        ?.map(({ service_id }) => dataplane.observationOf(service_id)?.state);
-      const best = BEST_FIRST.find((state) => seen?.includes(state));
+    own.flatMap(({ name, first_name = name, device }) => {
+      const used = exitsByName.get(legNameInto(name)) ?? (device === undefined && isClient(name) ? entry : []);
+      const seen = used.map(({ service_id }) => dataplane.observationOf(service_id)?.state);
+      const best = BEST_FIRST.find((state) => seen.includes(state));
       return best === undefined ? [] : [[first_name, best]];
     }),
   );

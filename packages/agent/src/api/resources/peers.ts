@@ -3,6 +3,7 @@ import { entryOf, reasonForReplacing } from "@arctic/controlplane";
 import {
   checkConditions,
   etagOf,
+  fieldRefusal,
   isDown,
   jsonFromBody,
   parseHostPort,
@@ -192,6 +193,9 @@ function updateSelf(call: Call<"updatePeer">, peer: LocalPeer): Peer {
   if (current === undefined) throw new Refusal("PEER_LEFT", "this peer has left its cluster");
   checkConditions(call.conditions, peerEtag(current), `the peer ${current.name}`);
   const { entry, addresses, ...plain } = call.body;
+  const { name = current.name } = plain;
+  if (name !== current.name && peer.otherMembers().some(({ peerId }) => peer.nameOf(peerId) === name))
+    throw fieldRefusal("body.name", `another peer has the name ${name}: choose another name`, "CONFLICT");
   const announced = addresses ?? peer.announcedAddresses();
   const claimedAt = rfc3339FromMs(call.context.clock.now());
   const next = {

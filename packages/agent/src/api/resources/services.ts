@@ -5,6 +5,7 @@ import {
   bodyOf,
   checkConditions,
   checkServiceWrite,
+  fieldRefusal,
   heldServices,
   isApproved,
   jsonFromBody,
@@ -209,19 +210,16 @@ function requireRoute(body: ServiceBody, routeId: number): void {
 
 function requireTarget(peer: LocalPeer, target: PeerId): void {
   if (target === peer.identity.peerId) {
-    throw new Refusal(
-      "INVALID_REQUEST",
-      "body.target_peer_id: source and target are the same peer; choose a different target",
-    );
+    throw fieldRefusal("body.target_peer_id", "source and target are the same peer; choose a different target");
   }
   requireMember(peer, target, "target_peer_id");
 }
 
 function requireMember(peer: LocalPeer, id: PeerId, field: string): void {
   if (peer.isFollower(id))
-    throw new Refusal("INVALID_REQUEST", `body.${field}: ${peer.nameOf(id)} runs no agent, so it carries no traffic`);
+    throw fieldRefusal(`body.${field}`, `${peer.nameOf(id)} runs no agent, so it carries no traffic`);
   if (peer.node.peers.isMember(id)) return;
-  throw new Refusal("INVALID_REQUEST", `body.${field}: ${id} is not a member of this cluster; add it first`);
+  throw fieldRefusal(`body.${field}`, `${id} is not a member of this cluster; add it first`);
 }
 
 type Write = Pick<Call<"getService">, "peer" | "caller" | "context"> & {
@@ -243,10 +241,7 @@ function refuseReopening({ peer: getPeer, caller, context, query }: Write, id: S
 function writeService(call: Write, id: ServiceId, body: ServiceBody): ServiceRecord {
   const peer = call.peer();
   if (body.fully_transparent && !body.requires_interface) {
-    throw new Refusal(
-      "INVALID_REQUEST",
-      "body.fully_transparent: a transparent service needs requires_interface: true",
-    );
+    throw fieldRefusal("body.fully_transparent", "a transparent service needs requires_interface: true");
   }
   const problem = sizeProblemOf(body);
   if (problem !== undefined) throw new Refusal("INVALID_REQUEST", `the service ${body.name} ${problem}`);

@@ -3,7 +3,14 @@
  * knows it. Each host signs its own admission with the ticket's key. See section 11.5 of docs/internals/protocol.md.
  */
 import type { ListedTicket } from "@arctic/client/schema";
-import { endOfSharedTicket, isDown, isSharedTicket, openSharedTickets, Refusal } from "@arctic/controlplane/agent";
+import {
+  endOfSharedTicket,
+  fieldRefusal,
+  isDown,
+  isSharedTicket,
+  openSharedTickets,
+  Refusal,
+} from "@arctic/controlplane/agent";
 import {
   type Client,
   type ClientId,
@@ -40,7 +47,7 @@ export const sharedTicketHandlers: Pick<Handlers, "createSharedTicket" | "redeem
     requireScopes(call, "creating");
     const now = call.context.clock.now();
     if (Date.parse(expires_at) <= now || Date.parse(expires_at) > LATEST_EXPIRY_MS)
-      throw new Refusal("INVALID_REQUEST", `body.expires_at: not between ${rfc3339FromMs(now)} and the year 2100`);
+      throw fieldRefusal(`body.expires_at`, `not between ${rfc3339FromMs(now)} and the year 2100`);
     const credential = call.decide({ kind: "credential", id, sign: (by) => credentialFor(by, call.body) });
     const { scopes, invite } = (credential as LiveRecord).body ?? {};
     const hasTerms = isJsonObject(invite) && invite.uses === uses && invite.expires_at === expires_at;

@@ -20,6 +20,8 @@ export interface LinkQuery {
   /** Selects the path to this peer. Without `peerId` and `uplink`, all uplinks are selected. */
   readonly peerId?: PeerId | undefined;
   readonly uplink?: string | undefined;
+  /** Selects every link that had an outage instead. */
+  readonly withOutages?: boolean;
   readonly withPoints?: boolean;
 }
 
@@ -68,7 +70,7 @@ export class LinkRecorder {
     const period = periodOf(query.since, query.until ?? now, now);
     const links = this.#store.read((database) =>
       [...readLinks(database)]
-        .filter(([key]) => isSelected(key, query))
+        .filter(([key, id]) => (query.withOutages ? hasOutage(database, id, period) : isSelected(key, query)))
         .map(([key, id]) => recordOf(database, key, id, period, query.withPoints === true))
         .filter(({ up_seconds, down_seconds }) => up_seconds + down_seconds > 0),
     );
@@ -120,6 +122,10 @@ export class LinkRecorder {
 function isSelected(key: LinkKey, { peerId, uplink }: LinkQuery): boolean {
   if (peerId === undefined && uplink === undefined) return key.startsWith("uplink:");
   return (peerId !== undefined && key === `peer:${peerId}`) || (uplink !== undefined && key === `uplink:${uplink}`);
+}
+
+function hasOutage(database: DatabaseSync, id: number, { since, until }: Period): boolean {
+  return readSpans(database, id, since, until).some(({ isDown, start, end }) => isDown && end > since && start < until);
 }
 
 function recordOf(database: DatabaseSync, key: LinkKey, id: number, period: Period, withPoints: boolean): LinkRecord {

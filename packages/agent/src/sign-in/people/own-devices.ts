@@ -141,7 +141,7 @@ export class OwnDevices {
 
   #describe(device: OwnDevice, files: DeviceFiles): PageDevice {
     if (this.#isSuspended(device))
-      return { ...this.#factsOf(device), file_state: "unusable", reasons: ["an administrator has suspended it"] };
+      return { ...this.#factsOf(device), file_state: "unusable", is_suspended: true, reasons: [] };
     const found = this.#inForce(device);
     const status = typeof found === "string" ? undefined : files.statusOf(found);
     const problem = typeof found === "string" ? found : "its gateway is not accepting devices at the moment";

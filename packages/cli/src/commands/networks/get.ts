@@ -1,5 +1,4 @@
-import { accessOf, networkState } from "@arctic/controlplane";
-import { selectorsOf } from "@arctic/core/internal";
+import { networkState, rulesOfNetwork } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import { pickNetwork } from "../../access/changes.ts";
 import { routerRoutesOf, routerRoutesText } from "../../access/router-routes.ts";
@@ -21,9 +20,7 @@ export default class NetworksGet extends ClusterCommand {
     const { client } = await this.connect(flags);
     const [peers, networks, all] = await Promise.all([client.allPeers(), client.allNetworks(), client.allRules()]);
     const network = pickNetwork(networks, args.network);
-    const access = accessOf(networks, all, [], await client.allServers());
-    const isNamed = (selector: string) => access.select(selector).networks.some(({ name }) => name === network.name);
-    const rules = all.filter((rule) => selectorsOf(rule).some(isNamed));
+    const rules = rulesOfNetwork(network.name, { networks, rules: all, servers: await client.allServers() });
     const router_routes = await routerRoutesOf(client, network);
     this.print(flags, { ...network, rules, router_routes }, (paint) => {
       const head = fields([
@@ -36,7 +33,7 @@ export default class NetworksGet extends ClusterCommand {
         ["gateways", gatewaysText(network, peers)],
         ["groups", network.groups.join(",")],
         ["masquerade", network.masquerade ? "yes" : "no"],
-        ["state", networkState(network, peers).replace("unknown", "no rule leads there")],
+        ["state", networkState(network, peers).replace("unknown", "no rule connects it to another site")],
         ["problem", problemText(network)],
         ["changed", `${network.changed_at} by ${network.changed_by}`],
       ]);

@@ -5,7 +5,7 @@ import { ClusterCommand } from "../../oclif/cluster-command.ts";
 export default class NetworksList extends ClusterCommand {
   static override summary = "List the networks of the cluster.";
   static override description =
-    "The state says whether other sites reach the network. If no rule leads there, it is `-`, or `local` at its own gateway.";
+    "The state says whether the paths between the network and other sites work. If no rule uses such a path, it is `-`, or `local` at its own gateway.";
   static override examples = ["arctic networks list"];
   static override flags = watchFlags;
 

@@ -1,11 +1,11 @@
 import { MAX_TICKET_USES } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
+import { FUTURE_PEER } from "@arctic/controlplane";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import * as Flags from "@oclif/core/flags";
 import { addSite, type SiteFlags, siteChange } from "../../access/changes.ts";
 import { futureTime, peerNameFlag, siteFlags } from "../../access/flags.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
-import { FUTURE_PEER } from "../../access/preview.ts";
 import { usageFailure } from "../../host/failure.ts";
 import { askText } from "../../host/prompt.ts";
 import { integerFlag } from "../../oclif/read-flags.ts";

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Change, type Client, ConnectionError, type Peer } from "@arctic/client";
-import { type Configuration, changesOf, isPolicyStep, reasonForReplacing } from "@arctic/controlplane";
+import { type Configuration, changesOf, FUTURE_PEER, isPolicyStep, reasonForReplacing } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { moveRulesToHeir } from "../../access/gateway-rules.ts";
 import { PolicyCommand } from "../../access/policy-command.ts";
-import { dryRunFlags, FUTURE_PEER } from "../../access/preview.ts";
+import { dryRunFlags } from "../../access/preview.ts";
 import { configPathOf } from "../../config/config-file.ts";
 import { awaitKeyAt, warnIfKeyIsShared } from "../../devices/failover.ts";
 import { readConfiguration, readHistory } from "../../history/configuration.ts";

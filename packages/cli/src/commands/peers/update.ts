@@ -5,7 +5,7 @@ import * as Flags from "@oclif/core/flags";
 import { usageFailure } from "../../host/failure.ts";
 import { ClusterCommand } from "../../oclif/cluster-command.ts";
 import { flagReadBy } from "../../oclif/read-flags.ts";
-import { isEnded, pickPeer, warnOfNamesakes } from "../../session/pick.ts";
+import { pickPeer } from "../../session/pick.ts";
 import { peerFields } from "../../view/peers.ts";
 
 export default class PeersUpdate extends ClusterCommand {
@@ -66,12 +66,6 @@ export default class PeersUpdate extends ClusterCommand {
     const { id } = pickPeer(peers, args.peer);
     if (change.addresses !== undefined) await this.watchDeviceFiles(client);
     const peer = await client.updatePeer(id, change);
-    if (flags.name !== undefined)
-      warnOfNamesakes(
-        "peer",
-        peer,
-        peers.filter((other) => !isEnded(other)),
-      );
     this.print(flags, peer, () => peerFields(peer, Date.now()));
   }
 }

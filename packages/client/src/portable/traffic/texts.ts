@@ -9,6 +9,8 @@ import type { TopView } from "./merge-top.ts";
 export interface TrafficNote {
   readonly isWarning: boolean;
   readonly text: string;
+  /** The gateways that the text only counts. */
+  readonly unnamed?: readonly string[];
 }
 
 /** The machine's address, followed in parentheses by its address at its own site if that differs. */
@@ -94,9 +96,11 @@ const NAMES_SHOWN = 5;
 function notesOf<G extends GatewayStatus>(gateways: readonly G[], about: (gateway: G) => TrafficNote[]): TrafficNote[] {
   const all = gateways.flatMap((gateway) => about(gateway).map((note) => ({ ...note, name: gateway.name })));
   const notes = [...Map.groupBy(all, ({ text }) => text)].map(([text, group]) => {
-    const names = group.slice(0, NAMES_SHOWN).map(({ name }) => name);
-    const more = group.length > names.length ? ` and ${group.length - names.length} more` : "";
-    return { isWarning: group.some(({ isWarning }) => isWarning), text: `${names.join(", ")}${more}: ${text}` };
+    const names = group.map(({ name }) => name);
+    const unnamed = names.splice(NAMES_SHOWN);
+    const note = { isWarning: group.some(({ isWarning }) => isWarning), text: `${names.join(", ")}: ${text}` };
+    if (unnamed.length === 0) return note;
+    return { ...note, text: `${names.join(", ")} and ${unnamed.length} more: ${text}`, unnamed };
   });
   return notes.sort((a, b) => Number(b.isWarning) - Number(a.isWarning));
 }

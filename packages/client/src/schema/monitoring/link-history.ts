@@ -86,6 +86,8 @@ const querySchema = z.strictObject({
   until: momentQuery("until").optional(),
   peer_id: peerId.optional(),
   uplink: z.string().min(1).max(15).optional(),
+  /** Selects the uplinks and the paths to all peers that had an outage in the period. */
+  outages: queryFlag.optional(),
   points: queryFlag.optional(),
 });
 export type LinkHistoryQuery = z.infer<typeof querySchema>;

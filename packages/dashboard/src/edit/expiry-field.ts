@@ -1,16 +1,27 @@
 /** The form field for the expiry of a device or a rule. */
 import { localMomentReader } from "@arctic/client/portable";
 import { isSuspended } from "@arctic/core/access";
-import { RequestError } from "../api/request.ts";
-import { Field } from "../parts/parts.tsx";
-import type { TypedForm } from "./typed-form.ts";
+import { mistakeAt } from "../api/request.ts";
+import type { FieldSpec, TypedForm } from "../form/typed-form.ts";
+import type { Line } from "../parts/folded.tsx";
+import { timeText } from "../parts/format.ts";
+import { NO_ACCESS_CHANGE } from "./effects.ts";
 
-export function ExpiryField({ current }: { readonly current: string | undefined }) {
-  return (
-    <Field label="Expires" hint="Such as 30d or 2027-03-31, in your time zone. Leave empty for no expiry">
-      <input name="Expires" defaultValue={localTime(current)} />
-    </Field>
-  );
+export function expiryField(current: string | undefined): FieldSpec {
+  const hint = "Such as 30d or 2027-03-31, in your time zone. Leave empty for no expiry";
+  return { label: "Expires", path: "expires_at", hint, initial: localTime(current) };
+}
+
+/** Adds a change of the expiry to the effects, which describe only the present. */
+export function withExpiry(
+  effects: readonly Line[],
+  what: "device" | "rule",
+  before?: string,
+  after?: string,
+): readonly Line[] {
+  if (before === after) return effects;
+  const line = after === undefined ? `The ${what} no longer expires.` : `The ${what} expires on ${timeText(after)}.`;
+  return [line, ...effects.filter((one) => one !== NO_ACCESS_CHANGE)];
 }
 
 /** Reads the field. An untouched field keeps the old value: the field omits seconds, so parsing it would shift the time. */
@@ -25,11 +36,10 @@ export function expiryIn(form: TypedForm, what: "device" | "rule", current: stri
 export function expiryFrom(typed: string, what: "device" | "rule"): string | undefined {
   if (/^(never)?$/i.test(typed)) return undefined;
   const reading = localMomentReader("expiry")(typed);
-  if (!reading.ok) throw new RequestError(0, "INVALID_REQUEST", `Expires: "${typed}" ${reading.problem}`);
+  if (!reading.ok) throw mistakeAt("Expires", `"${typed}" ${reading.problem}`);
   const time = reading.value;
   if (Date.parse(time) > Date.now()) return time;
-  const message = `Expires: this time has passed. Choose a later one, or delete the ${what}.`;
-  throw new RequestError(0, "INVALID_REQUEST", message);
+  throw mistakeAt("Expires", `This time has passed. Choose a later one, or delete the ${what}.`);
 }
 
 /** An instant in local time, such as `2027-03-31 14:00`. */
