@@ -76,7 +76,7 @@ describeInBrowser("traffic and flows, for a viewer, in a cluster with one data p
     expect(code).toBe(6);
     await follow("Traffic");
     await page.getByRole("row", { name: /^10\.2\.0\.7 ?lab 20\.0 Mbit\/s/ }).waitFor();
-    await expect.poll(notes, PATIENT).toMatch(/^peer-2: the data plane of this host did not answer/);
+    await expect.poll(notes, PATIENT).toMatch(/^peer-2: the data plane of peer-2 did not answer/);
     expect(stdout).toContain(await notes());
     expect(await scrollsSideways()).toBe(false);
   });

@@ -17,6 +17,7 @@ import { answersItself } from "@arctic/core/internal";
 import type { Lookup as Answer } from "@arctic/dataplane";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import type { Call } from "../resources/context.ts";
+import { planFaultOf } from "../resources/peer-state.ts";
 import { askDataplane } from "../resources/report.ts";
 
 export type Lookup = NonNullable<Trace["lookup"]>;
@@ -104,6 +105,9 @@ async function lookUp(call: Call<"trace">, name: string, isRecorded: boolean): P
           addresses: [],
         };
   }
+  // The hops name this fault, and its remedy.
+  if (isRecorded && planFaultOf(peer, peer.identity.peerId) !== undefined)
+    return { name, status: "unknown", text: `not tested: ${resolverTitle(peer)} needs the data plane`, addresses: [] };
   const { status, addresses } = await askResolver(call, name);
   if (addresses.length === 0) {
     // Do not blame other servers if the resolver does not even answer for the cluster's domain.

@@ -139,7 +139,7 @@ async function traceHere(call: Call<"trace">, request: TraceRequest, isExit: boo
   const stopped = planFaultOf(peer, peer.identity.peerId);
   if (stopped !== undefined) return { hops: [failing(isExit ? "exit" : "entry", faultAdvice(stopped))] };
   const here = peer.nameOf(peer.identity.peerId);
-  const trace = await askDataplane(call, (dataplane) => dataplane.trace(request), here);
+  const trace = await askDataplane(call, (dataplane) => dataplane.trace(request));
   const taking = networkEntries(peer.dataplane.planned).find(({ service_id }) => service_id === trace.service_id);
   const exit = taking && { id: taking.peer_id, name: peer.nameOf(taking.peer_id as PeerId) };
   // A suggested rule names a device, because its address can pass to another one.

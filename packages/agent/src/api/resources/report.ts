@@ -57,13 +57,14 @@ async function hostReport(call: Call<"getReport">, withTexts: boolean): Promise<
 export async function askDataplane<T>(
   { context }: Pick<Call<"getReport">, "context">,
   ask: (dataplane: DataplaneClient) => Promise<T>,
-  host = "this host",
 ): Promise<T> {
   let dataplane: DataplaneClient | undefined;
   try {
     dataplane = await context.openDataplane();
     return await ask(dataplane);
   } catch (error) {
+    // The caller may have asked through another host.
+    const host = context.peer()?.ownBody()?.name ?? "this host";
     throw new Refusal("CONFLICT", `the data plane of ${host} did not answer: ${messageOf(error)}`);
   } finally {
     dataplane?.close();
