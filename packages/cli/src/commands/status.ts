@@ -44,7 +44,7 @@ export default class Status extends ClusterCommand {
     // This is not a gossiped problem, because that would tell every member where the key is.
     if (existsSync(DEFAULT_ROOT_KEY_PATH))
       say(
-        `Warning: ${DEFAULT_ROOT_KEY_PATH} is still on this host, and a thief of it outranks you. Move it to a safe place.`,
+        `Warning: ${DEFAULT_ROOT_KEY_PATH} is still on this host. Anybody who copies it can take over the cluster. Move it to a safe place.`,
       );
     await watch(flags, async () => {
       const [overview, peers] = await Promise.all([readOverview(client), client.allPeers()]);

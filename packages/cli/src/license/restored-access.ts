@@ -8,7 +8,7 @@ import { oneLine } from "../view/table.ts";
 
 export const restoreFlags = {
   "restore-access": Flags.boolean({
-    summary: "Accept that access returns which a revoked credential had suspended, blocked or restricted.",
+    summary: "Accept that undoing a revoked credential's decisions also ends its suspensions, blocks and restrictions.",
   }),
 };
 

@@ -57,7 +57,7 @@ export const AGENT_FAULTS = {
   records_conflict: ({ count }: Facts<"count">) =>
     `an owner signed two different records with the same version, ${count} times: was a host cloned, or started from an old disk while the current one was running?`,
   removals_lost: ({ at }: Facts<"at">) =>
-    `it was restored from a backup of ${at}, and cannot know what was deleted or revoked since. It admits no device, traffic or credential until the other members answer. If one of them cannot, or there is none, root on that host reviews the backup's access with arctic conflicts dismiss lost-removals --dry-run, removes what must stay out, and then runs arctic conflicts dismiss lost-removals`,
+    `it was restored from a backup of ${at}, and cannot know what was deleted or revoked since. It admits no device, traffic or credential until the other members answer. If a member cannot answer, or there is none, work as root on that host: list the backup's access with arctic conflicts dismiss lost-removals --dry-run, remove what must stay out, and then run arctic conflicts dismiss lost-removals`,
   /** One post to the webhook has failed. `webhook_failed` follows if the retry fails too. */
   post_failed: POST_FAILED,
   webhook_failed: framed(POST_FAILED, (_, why) => `its webhook fails: ${why}`),

@@ -101,7 +101,7 @@ export const SELECTOR_FAULTS = {
     "name a LAN",
   ],
   exception_lost: (selector) => [
-    `allows nothing, because the addresses of its exception ${selector} are in doubt`,
+    `allows nothing, because Arctic cannot tell which addresses its exception ${selector} means`,
     "give a server that arctic names list shows without a problem, or addresses as other sites see them",
   ],
 } satisfies Record<string, (selector: string) => readonly [what: string, remedy: string]>;

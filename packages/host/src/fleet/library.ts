@@ -94,7 +94,7 @@ export class FleetLibrary implements Library {
     if (has_invited)
       device.warnings.warn(
         "other_cluster",
-        "this node has moved into an older cluster with the same secret. Invite the nodes again that have joined the younger cluster by an invite",
+        "this node has moved into an older cluster with the same secret. The nodes that had joined the younger cluster by an invite need a new invite",
       );
     this.invites = invites;
     this.catchUp.reset();

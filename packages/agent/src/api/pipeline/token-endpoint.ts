@@ -26,7 +26,7 @@ export async function answerTokenRequest(
       400,
       "invalid_request",
       "INVALID_REQUEST",
-      "the body has to have grant_type, in a form (application/x-www-form-urlencoded), or in an object of strings with Content-Type: application/json",
+      "the body needs grant_type, either in a form (application/x-www-form-urlencoded), or in an object of strings with Content-Type: application/json",
     );
   if (hasRepeats(form)) return refusal(400, "invalid_request", "INVALID_REQUEST", "a parameter is given twice");
   if (form.get("grant_type") !== "client_credentials") {

@@ -97,7 +97,7 @@ function reportOf(backup: OpenedBackup, stateDir: string, { written, kept }: Res
   const skipped = isRoot() ? [] : backup.hostFiles;
   return [
     `Restored the peer ${backup.peer} as of ${backup.madeAt} into ${stateDir}. Any earlier state is kept in ${replacedPath(stateDir)}.`,
-    "If that state is readable, the agent takes over its later changes, so that what was closed there stays closed.",
+    "If the agent can read that state, it takes over the changes made since the backup, so that removed access stays removed.",
     ...written.map((path) => `Restored ${path}`),
     ...kept.map((path) => `Kept this host's ${path}. The backup's version is ${path}${BESIDE}`),
     ...skipped.map(({ path }) => `Skipped ${path}, which only root can restore`),

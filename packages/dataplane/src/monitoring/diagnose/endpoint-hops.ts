@@ -35,7 +35,7 @@ export interface Arrival {
 }
 
 /** What must be true of a server that does not answer. */
-export const SERVER_QUESTIONS = "is the host up, and do its firewall and that of a router before it accept the port";
+export const SERVER_QUESTIONS = "is the host up, and is the port open in its firewall and in any router in front of it";
 
 export async function destinationHop(arrival: Arrival, context: DestinationContext): Promise<Hop> {
   const { server, protocol, port } = arrival;
@@ -49,7 +49,7 @@ export async function destinationHop(arrival: Arrival, context: DestinationConte
 function withRouteBack(finding: string, server: IpAddress, client: IpAddress, context: SiteContext, more = ""): Advice {
   const { summary, remedies, isMissingAtRouter } = wayToGateway(server, client, context);
   const network = context.plan.access?.networks.find(({ cidr }) => isInCidr(parseCidr(cidr) as Cidr, server));
-  const purpose = "To need no route back, and no change to a router's firewall";
+  const purpose = "To avoid both the route back and any change to a router's firewall";
   const masquerading = network && arctic(purpose, "networks", "update", network.as ?? network.cidr, "--masquerade");
   return advice(
     `${finding}: its firewall must accept the client, and ${summary}${more}`,
