@@ -16,12 +16,12 @@ export function chartOf(headlines: readonly Headline[]): string {
   ].join("\n");
 }
 
-function panelOf({ title, unit, better, figures }: Headline, place: number): string[] {
+function panelOf({ title, path, unit, better, figures }: Headline, place: number): string[] {
   const largest = Math.max(...figures.map(({ value }) => value));
   return [
     `<g transform="translate(${(place % 2) * PANEL.width} ${Math.floor(place / 2) * PANEL.height})">`,
     `<text x="12" y="20" font-weight="bold">${title}</text>`,
-    `<text x="12" y="35" fill="#555">${unit}; ${better} is better</text>`,
+    `<text x="12" y="35" fill="#555">${path}. In ${unit}; ${better} is better</text>`,
     ...figures.flatMap(({ name, value }, at) => {
       const y = 42 + at * BAR.height;
       const width = Math.ceil((BAR.longest * value) / largest);

@@ -16,12 +16,19 @@ function codeOf(all: readonly Measured[]): string {
 }
 
 function headlineTable(folder: string): string {
-  const rows = headlines.map(({ title, page, unit, figures: [ours, ...baselines] }) => [
-    `[${title}](${folder}${page})`,
-    `${figure(ours?.value ?? Number.NaN)} ${unit}`,
-    baselines.map(({ name, value }) => `${name}: ${figure(value)}`).join(", "),
-  ]);
-  return markdownTable(["measurement", `Arctic ${codeOf(headlines)}`, "baselines"], rows);
+  const rows = headlines.map(({ title, path, page, unit, better, figures: [ours, ...baselines] }) => {
+    const [best] = baselines.toSorted((a, b) => (better === "less" ? a.value - b.value : b.value - a.value));
+    const own = ours?.value ?? Number.NaN;
+    const other = best?.value ?? Number.NaN;
+    return [
+      `[${title}](${folder}${page})`,
+      path,
+      `${figure(own)} ${unit}`,
+      `${best?.name}: ${figure(other)} ${unit}`,
+      (better === "less" ? other / own : own / other).toFixed(2),
+    ];
+  });
+  return markdownTable(["work", "path", "Arctic", "best baseline", "Arctic's speed ÷ baseline"], rows);
 }
 
 function missesTable(): string {

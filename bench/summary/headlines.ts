@@ -3,6 +3,8 @@ import type { Measured, RecordedTable } from "../../scripts/support/bench-page.m
 
 interface Source {
   readonly title: string;
+  /** The path on which it was measured, in words. */
+  readonly path: string;
   readonly unit: string;
   readonly better: "more" | "less";
   readonly page: string;
@@ -22,10 +24,16 @@ const columns = (number: number, ...names: string[]): Source["places"] =>
 const RATE = { unit: "Mbit/s", better: "more" } as const;
 const DELAY = { unit: "ms", better: "less" } as const;
 const LOSSY_PATH = "rtt=150,rate=50,loss=0.5";
+const PATH_TEXTS = {
+  [LOSSY_PATH]: "50 Mbit/s, 150 ms, 0.5 % loss",
+  clean: "6 Mbit/s, 20 ms, no loss",
+  mobile: "mobile, about 6 Mbit/s, 50 ms",
+};
 
-function cell(title: string, path: string, job: string, ...baselines: string[]): Source {
+function cell(title: string, path: keyof typeof PATH_TEXTS, job: string, ...baselines: string[]): Source {
   return {
     title,
+    path: PATH_TEXTS[path],
     ...DELAY,
     page: "scorecard/README.md",
     row: [path, job],
@@ -34,16 +42,17 @@ function cell(title: string, path: string, job: string, ...baselines: string[]):
 }
 
 const SOURCES: readonly Source[] = [
-  cell("each MB of a long download at 150 ms, 0.5 % loss", LOSSY_PATH, "stream", "BBR", "kcptun"),
-  cell("5 MB with curl on that path", LOSSY_PATH, "download", "BBR", "kcptun"),
-  cell("a git clone on that path", LOSSY_PATH, "git", "BBR"),
-  cell("four files with smbclient on that path", LOSSY_PATH, "smb", "BBR"),
-  cell("a SQL query on that path", LOSSY_PATH, "sql", "BBR"),
-  cell("3 MB with curl at 20 ms, no loss", "clean", "download"),
-  cell("a call's round trip during a download on a mobile uplink", "mobile", "call"),
-  cell("each MB of that download", "mobile", "call's download"),
+  cell("a long download, per MB", LOSSY_PATH, "stream", "BBR", "kcptun"),
+  cell("a file of 5 MB", LOSSY_PATH, "download", "BBR", "kcptun"),
+  cell("a file of 3 MB", "clean", "download"),
+  cell("a git clone", LOSSY_PATH, "git", "BBR"),
+  cell("four files over SMB", LOSSY_PATH, "smb", "BBR"),
+  cell("a SQL query", LOSSY_PATH, "sql", "BBR"),
+  cell("a call's round trip during a download", "mobile", "call"),
+  cell("the download beside a call, per MB", "mobile", "call's download"),
   {
-    title: "proxied TCP on a LAN",
+    title: "one proxied TCP stream",
+    path: "a LAN",
     unit: "Gbit/s",
     better: "more",
     page: "pegasus/README.md",
@@ -51,7 +60,8 @@ const SOURCES: readonly Source[] = [
     places: { ...columns(0), HAProxy: ["baseline", 0] },
   },
   {
-    title: "tunnelled TCP on a LAN, without offloads",
+    title: "one tunnelled TCP stream",
+    path: "a LAN, without offloads",
     ...RATE,
     page: "tempest/README.md",
     row: ["one TCP stream with `--no-proxy`"],
