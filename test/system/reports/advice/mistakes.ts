@@ -34,6 +34,12 @@ const NO_FIREWALL = "nft delete table inet mine";
 const kill = (program: string): string => `kill -9 $(cat /run/${program}.pid)`;
 
 /** The first mistake is made while the firm is built: no router has a route yet. */
+function moveSpare(firm: Firm, from: number, to: number): Promise<unknown> {
+  const { lan } = SPARE;
+  const addresses = `ip address delete ${lan}.${from}/24 dev eth0; ip address add ${lan}.${to}/24 dev eth0`;
+  return firm.on("spare", `${addresses}; ip route replace default via ${lan}.1`);
+}
+
 export const MISTAKES: readonly Mistake[] = [
   {
     name: "no router gets its routes",
@@ -50,6 +56,23 @@ export const MISTAKES: readonly Mistake[] = [
     report: `trace ${PVE.lan}.20 ${pcOf(HQ)} http`,
     codes: [],
     check: (firm) => firm.reaches("pve-guest", pcOf(HQ)),
+  },
+  {
+    name: "a gateway gets another address in its LAN",
+    make: async (firm) => {
+      await moveSpare(firm, 5, 6);
+      // The router's stale entry would carry the old routes for up to a minute.
+      await firm.on(SPARE.router, "sleep 5; ip neighbour flush all");
+    },
+    codes: ["router_route_missing"],
+    commands: OFFICES.length - 1,
+    check: async (firm) => {
+      await firm.reaches(pc(SPARE), pcOf(HQ));
+      await moveSpare(firm, 6, 5);
+      const routes = `ip route show via ${SPARE.lan}.6 | cut -d ' ' -f 1`;
+      await firm.on(SPARE.router, `for to in $(${routes}); do ip route replace $to via ${SPARE.lan}.5; done`);
+      await everySiteWorks(firm);
+    },
   },
   {
     name: "a VLAN behind the router is added without masquerade",

@@ -31,6 +31,8 @@ export const ROUTER_WATCH_TIMING = {
   soonestMs: 3_000,
   latestMs: 60_000,
   shareOfAge: 0.05,
+  /** A route to this host's former address keeps working until the router's ARP entry for it fails. */
+  afterMoveMs: 120_000,
 };
 
 export const ROUTING_LOOPS_TIMING = {

@@ -30,6 +30,8 @@ export class RouterWatch {
   readonly #lastFailure = new LastFailure();
   #questions: Questions | undefined;
   #rounds: AbortController | undefined;
+  /** When this host last got another address beside the router. */
+  #movedAtMs = -Infinity;
   /** The ranges that need no more probes, because a machine has answered or a connection has worked. */
   #proven = new Set<string>();
   /** The ranges that the last round has not confirmed. */
@@ -56,8 +58,10 @@ export class RouterWatch {
     if (isDeepStrictEqual(questions, this.#questions) && (questions !== undefined || this.refused.length === 0)) return;
     this.stop();
     // Routes to this host's former address prove nothing.
-    if (this.#questions && questions && this.#questions.router.via.value !== questions.router.via.value)
+    if (this.#questions && questions && this.#questions.router.via.value !== questions.router.via.value) {
       this.#proven.clear();
+      this.#movedAtMs = performance.now();
+    }
     this.#questions = questions;
     this.#rounds = new AbortController();
     const distant = questions?.distant.map(({ real }) => formatCidr(real)) ?? [];
@@ -96,7 +100,7 @@ export class RouterWatch {
   readonly #isWrong = (cidr: Cidr): boolean => this.#wrong.has(formatCidr(cidr));
 
   async #repeat(questions: Questions, signal: AbortSignal): Promise<void> {
-    const { soonestMs, latestMs, shareOfAge } = ROUTER_WATCH_TIMING;
+    const { soonestMs, latestMs, shareOfAge, afterMoveMs } = ROUTER_WATCH_TIMING;
     let wasRightAt = performance.now();
     while (!signal.aborted) {
       const isSettled = await this.#round(questions, signal).catch((error: unknown) => {
@@ -105,7 +109,8 @@ export class RouterWatch {
         return false;
       });
       // Somebody is probably still at work on a fresh fault.
-      const pauseMs = isSettled ? latestMs : Math.max(soonestMs, (performance.now() - wasRightAt) * shareOfAge);
+      const isLasting = isSettled && performance.now() - this.#movedAtMs > afterMoveMs;
+      const pauseMs = isLasting ? latestMs : Math.max(soonestMs, (performance.now() - wasRightAt) * shareOfAge);
       await sleep(Math.min(pauseMs, latestMs), undefined, { signal, ref: false }).catch(() => {});
       if (isSettled) wasRightAt = performance.now();
     }
