@@ -33,13 +33,13 @@ const firewall = (hook: string, rules: string): string =>
 const NO_FIREWALL = "nft delete table inet mine";
 const kill = (program: string): string => `kill -9 $(cat /run/${program}.pid)`;
 
-/** The first mistake is made while the firm is built: no router has a route yet. */
 function moveSpare(firm: Firm, from: number, to: number): Promise<unknown> {
   const { lan } = SPARE;
   const addresses = `ip address delete ${lan}.${from}/24 dev eth0; ip address add ${lan}.${to}/24 dev eth0`;
   return firm.on("spare", `${addresses}; ip route replace default via ${lan}.1`);
 }
 
+/** The first mistake is made while the firm is built: no router has a route yet. */
 export const MISTAKES: readonly Mistake[] = [
   {
     name: "no router gets its routes",
