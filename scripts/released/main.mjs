@@ -29,6 +29,6 @@ function compare() {
   if (breaks.length > 0)
     throw new Failure(
       `${breaks.join("\n")}\nThe manual of ${record.version} shows these. Keep each as it was, or list the break with its ` +
-        'upgrade step in CHANGELOG.md, in an entry under "### Breaking changes".',
+        'upgrade step in CHANGELOG.md, in an entry under "#### Breaking changes".',
     );
 }

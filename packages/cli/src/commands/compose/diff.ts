@@ -31,7 +31,7 @@ export default class ComposeDiff extends ClusterCommand {
     ...readingFlags,
     prune: Flags.boolean({
       allowNo: true,
-      summary: "Also report services, networks and rules that are not in the file.",
+      summary: "Also report the items that the file's sections do not list.",
     }),
     "ignore-unreachable": Flags.boolean({ summary: "Skip peers that cannot be reached." }),
   };
