@@ -22,8 +22,8 @@ access:
 
 services:
   # A service with its own address in the client's LAN, which the client uses as next hop. The service is transparent:
-  # the server sees the client's address and answers through gamma. Rules do not apply to services, so this service has
-  # its own subnets.
+  # the server sees the client's address and answers through gamma. Its subnets are in no network, so it
+  # needs no rule.
   - name: own-address
     source_peer: alpha
     target_peer: gamma

@@ -123,7 +123,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
     await page.getByLabel("Limit for each direction").fill("9");
     const routes = [{ priority: 0, dest_cidr: "192.168.4.0/24" }];
     for (const { id } of await client.allServices()) await client.addRoutes(id, { routes });
-    await page.getByRole("row", { name: "Destinations 2 empty 192.168.4.0/24" }).waitFor();
+    await page.getByRole("row", { name: /^Destinations of route \d+ empty 192\.168\.4\.0\/24/ }).waitFor();
     await reviewAnd("Save");
     await page.getByText("9 Mbit/s in each direction").waitFor();
     await page.getByRole("cell", { name: "192.168.4.0/24" }).first().waitFor();

@@ -139,6 +139,46 @@ describeInBrowser("the dashboard's forms", () => {
     await press("Done");
   });
 
+  it("keeps a dialog's effects current", async () => {
+    const admin = await client.getDevice("laptop-2");
+    await client.putDevice("laptop-2", {
+      peer_id: admin.peer_id,
+      public_key: admin.public_key,
+      groups: ["staff", "admins"],
+    });
+    await client.putRule("ping", { from: ["admins"], to: ["hq"], ports: ["icmp"] });
+    await open("#/access");
+    await page
+      .getByRole("row", { name: /^ping / })
+      .getByRole("button", { name: "Delete" })
+      .click();
+    await see(/^Closes laptop-2 /);
+    const { peer_id, public_key } = await client.getDevice("laptop-3");
+    await client.putDevice("laptop-3", { peer_id, public_key, groups: ["staff", "admins"] });
+    await see(/^Closes laptop-3 /);
+    await press("Cancel");
+  });
+
+  it("keeps input with its route if a colleague deletes another route", async () => {
+    const routes = ["10.51.0.0/16", "10.52.0.0/16", "10.53.0.0/16"].map((dest_cidr) => ({ priority: 0, dest_cidr }));
+    const { id } = await client.createService({
+      name: "lab",
+      target_peer_id: office.cluster.at(1).made.peer_id,
+      routes,
+    });
+    await open(`#/services/${id}/edit`);
+    await fill({ "Destinations of route 2": "10.52.1.0/24" });
+    await client.deleteRoute(id, 1);
+    await see("was changed while you were editing it");
+    await press("Review");
+    await press("Save");
+    await page.getByRole("heading", { name: "lab", exact: true }).waitFor();
+    expect((await client.getService(id)).routes).toMatchObject([
+      { dest_cidr: "10.52.1.0/24" },
+      { dest_cidr: "10.53.0.0/16" },
+    ]);
+  });
+
   it("finds a state only by its first word", async () => {
     await open("#/devices");
     await page.locator("td .state", { hasText: "not seen" }).first().waitFor();

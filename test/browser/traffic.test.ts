@@ -75,7 +75,7 @@ describeInBrowser("traffic and flows, for a viewer, in a cluster with one data p
     expect(stdout).toMatch(/^10\.2\.0\.7 +lab +20\.0 Mbit\/s +400 kbit\/s +1 +peer-1$/m);
     expect(code).toBe(6);
     await follow("Traffic");
-    await page.getByRole("row", { name: /^10\.2\.0\.7 ?lab 20\.0 Mbit\/s/ }).waitFor();
+    await page.getByRole("row", { name: /^10\.2\.0\.7 ?lab peer-1 20\.0 Mbit\/s/ }).waitFor();
     await expect.poll(notes, PATIENT).toMatch(/^peer-2: the data plane of peer-2 did not answer/);
     expect(stdout).toContain(await notes());
     expect(await scrollsSideways()).toBe(false);

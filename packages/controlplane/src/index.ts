@@ -21,6 +21,7 @@ export {
   undoneText,
   unnamed,
 } from "./history/closings.ts";
+export { lineagesOf } from "./history/lineages.ts";
 export { rollbackPlan } from "./history/rollback-plan.ts";
 export { type Described, sentenceOf } from "./history/sentences.ts";
 export { serviceClosings, undoAfter } from "./history/service-closings.ts";

@@ -1,5 +1,5 @@
 import type { Change, Conflict } from "@arctic/client";
-import { entriesOf, type HistoryEntry } from "@arctic/controlplane";
+import { entriesOf, type HistoryEntry, lineagesOf } from "@arctic/controlplane";
 import * as Args from "@oclif/core/args";
 import * as Flags from "@oclif/core/flags";
 import { conflictLines } from "../access/conflicts.ts";
@@ -24,7 +24,10 @@ export default class History extends ClusterCommand {
     "arctic history --by bob --since 2026-03-01",
   ];
   static override args = {
-    name: Args.string({ ignoreStdin: true, description: "Show only the changes to the object with this name or id." }),
+    name: Args.string({
+      ignoreStdin: true,
+      description: "Show only the changes to the object that has or had this name or id, or to this group's members.",
+    }),
   };
   static override flags = {
     limit: integerFlag({ min: 1, helpValue: "COUNT", summary: "Show at most this many entries. Default: 20." }),
@@ -47,14 +50,17 @@ export default class History extends ClusterCommand {
     const isAboutName = ({ subject_id, name, before, after = before }: Change) =>
       matches(args.name, subject_id, name) ||
       (after?.person_id !== undefined && matches(args.name, String(after.person_id), String(after.person ?? name)));
-    const isWanted = (change: Change) =>
-      Date.parse(change.at) >= from && isAboutName(change) && matches(flags.by, change.by, change.by_name);
+    const isInGroup = (settings: Change["before"]) => [settings?.groups].flat().includes(args.name?.toLowerCase());
+    const isWanted = (change: Change) => Date.parse(change.at) >= from && matches(flags.by, change.by, change.by_name);
     const { client } = await this.connect(flags);
-    const wantedIn = (read: readonly Change[]) =>
-      entriesOf(read).flatMap((entry) => {
-        const steps = entry.steps.filter(isWanted);
+    const wantedIn = (read: readonly Change[]) => {
+      const ofObject = new Set(lineagesOf(read).flatMap((lineage) => (lineage.some(isAboutName) ? lineage : [])));
+      const isAbout = (change: Change) => ofObject.has(change) || isInGroup(change.before) !== isInGroup(change.after);
+      return entriesOf(read).flatMap((entry) => {
+        const steps = entry.steps.filter((change) => isWanted(change) && isAbout(change));
         return steps.length === 0 ? [] : { ...entry, steps };
       });
+    };
     const {
       changes: all,
       since,

@@ -5,7 +5,9 @@ import {
   contains,
   formatPorts,
   hasPorts,
+  hostsIn,
   isCarried,
+  isOwnAddress,
   joinPorts,
   type Network as Member,
   overlaps,
@@ -139,9 +141,11 @@ function covered(side: readonly Selection[]): Set<string> {
 }
 
 function byRules(asClient: Shares, asServer: Shares, hasGroup: boolean): Reach | undefined {
-  const all = [...asClient].flatMap(([rule, clients]) => {
-    const servers = asServer.get(rule);
+  const all = [...asClient].flatMap(([written, clients]) => {
+    const servers = asServer.get(written);
     if (servers === undefined || carriedPair(clients.sites, servers.sites) === undefined) return [];
+    const rule = asItReaches(written, servers.sites);
+    if (rule.ports?.length === 0) return [];
     const isForAll = clients.isWhole && servers.isWhole;
     return { rule, clients, servers, isForAll, hosts: hostsText(clients, servers) };
   });
@@ -176,6 +180,16 @@ function byRules(asClient: Shares, asServer: Shares, hasGroup: boolean): Reach |
     services: [],
     samples: () => samplesOf(first.rule, first.clients, first.servers),
   };
+}
+
+const PING = { protocol: PROTOCOLS.icmp, first: 0, last: 65_535 };
+
+/** A gateway's own address answers only pings, unless the rule names that address or the gateway. */
+function asItReaches(rule: ResolvedRule, servers: readonly Site[]): ResolvedRule {
+  const isNamed = (site: Site) =>
+    rule.to.some((one) => one.networks.includes(site) && (one.isGateway || hostsIn(one).length > 0));
+  if (!servers.every((site) => isOwnAddress(site) && !isNamed(site))) return rule;
+  return { ...rule, ports: rule.ports?.filter(({ protocol }) => protocol === PING.protocol) ?? [PING] };
 }
 
 /** Describes the hosts of a rule that names servers, such as `to wiki`. Returns undefined if neither side is only named servers. */

@@ -4,6 +4,7 @@ import { PolicyButtons } from "../edit/policy.tsx";
 import { readOnePort } from "../form/ports.ts";
 import { SearchForm } from "../form/search-form.tsx";
 import type { TypedForm } from "../form/typed-form.ts";
+import { Lines } from "../parts/folded.tsx";
 import { List } from "../parts/list.tsx";
 import { Card, NAME_COLUMN, Named, StateBadge } from "../parts/parts.tsx";
 import type { State } from "../state/cluster.ts";
@@ -16,6 +17,7 @@ import { Rules } from "./rules.tsx";
 /** Shows the access matrix, and the networks and rules that produce it. */
 export function AccessPage({ state }: { readonly state: State }) {
   const { networks, rules, peers } = state;
+  const unruled = state.services.flatMap(({ opens }) => (opens.length === 0 ? [] : [opens]));
   const wordOf = networkWord(state);
   const mayWrite = hasScope(state, "access.write");
   const buttons = mayWrite
@@ -49,6 +51,11 @@ export function AccessPage({ state }: { readonly state: State }) {
           <Card title="Rules">
             <Rules state={state} rules={rules} />
           </Card>
+          {unruled.length > 0 && (
+            <Card title="Open without a rule">
+              <Lines lines={unruled} />
+            </Card>
+          )}
           <Card title="Networks">
             <List<Network>
               caption="Networks"

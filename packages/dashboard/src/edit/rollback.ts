@@ -1,4 +1,4 @@
-import type { History, Peer } from "@arctic/client";
+import type { Change, History, Peer } from "@arctic/client";
 import { createBatch } from "@arctic/client/internal";
 import { countText } from "@arctic/client/portable";
 import {
@@ -26,11 +26,21 @@ import { RequestError, readPages, request, unchangedSince } from "../api/request
 import type { Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
 import { readPolicy } from "../state/cluster.ts";
+import { readHistory } from "../state/history.ts";
 import { effectsOf } from "./effects.ts";
 
+const FIRST_PAGE = 200;
+
+/** A rollback leaves alone what people have enrolled. */
+export const isOfGateway = ({ type }: Change): boolean => type === "enrolment" || type === "person";
+
 /** Plans to undo an entry of the history and all later ones, as `arctic rollback` does. */
-export async function rollbackTo(entryId: string, history: History): Promise<Question> {
-  const entry = entriesOf(history.changes).find(({ id }) => id === entryId) as HistoryEntry;
+export async function rollbackTo(entryId: string): Promise<Question> {
+  const isWanted = ({ id }: HistoryEntry): boolean => id === entryId;
+  const read = await readHistory(FIRST_PAGE, (whole) => whole.some(isWanted));
+  const history = { ...read, changes: read.changes.filter((one) => !isOfGateway(one)) };
+  const entry = entriesOf(history.changes).find(isWanted);
+  if (entry === undefined) throw new Error("The history no longer has this change.");
   // The page's lists may lack the history's latest change. They also omit revoked peers, whose services must not return.
   const [state, services, peers, revokedKeys, { failovers }, devicePage, { delegation }, people] = await Promise.all([
     readPolicy(),

@@ -42,6 +42,8 @@ export function OpenTickets({ state }: { readonly state: State }) {
         keyOf={({ id }) => id}
         columns={[
           { head: "For", cell: purposeOf },
+          { head: "Id", cell: ({ id }) => <code>{id}</code> },
+          { head: "Created by", cell: ({ created_by }) => <code>{created_by}</code> },
           { head: "Issued by", cell: ({ issued_by }) => nameOf(state.peers, issued_by) },
           { head: "Expires", cell: ({ expires_at }) => timeText(expires_at) },
           {

@@ -32,7 +32,7 @@ export function shownIn({ label, initial, options }: FieldSpec, typed: Typed): s
 /** Reads fields by label. An absent field is empty. `one` and `list` throw RequestError for an invalid value. */
 export interface TypedForm {
   text(label: string): string;
-  has(label: string): boolean;
+  readonly labels: readonly string[];
   isOn(label: string): boolean;
   words(label: string): string[];
   one<T>(label: string, reader: Reader<T>): T;
@@ -53,7 +53,7 @@ export function typedForm(fields: readonly FieldSpec[], typed: Typed): TypedForm
   return {
     text,
     words,
-    has: (label) => values.has(label),
+    labels: [...values.keys()],
     isOn: (label) => values.get(label) === true,
     one: (label, reader) => read(label, text(label), reader),
     list: (label, reader) => words(label).map((word) => read(label, word, reader)),

@@ -7,11 +7,11 @@ import { useReading } from "../api/readings.ts";
 import { readPages, request } from "../api/request.ts";
 import { PolicyButtons } from "../edit/policy.tsx";
 import { Problems } from "../parts/finding.tsx";
-import { Folded } from "../parts/folded.tsx";
 import { List, SearchField, searchWordsOf } from "../parts/list.tsx";
 import { Card, type Column, DescriptionList, NAME_COLUMN, Refusal } from "../parts/parts.tsx";
 import type { State } from "../state/cluster.ts";
 import { hasScope } from "../state/rights.ts";
+import { Resolvers } from "./resolvers.tsx";
 
 /** The faults of a server or a domain are shown in its row instead. */
 const RESOLVER_PROBLEMS: readonly string[] = [
@@ -57,13 +57,9 @@ export function NamesPage({ state, clusterDomain }: { readonly state: State; rea
           )
         }
       >
-        <DescriptionList
-          rows={[
-            ["Domain", clusterDomain.domain],
-            ["Resolvers", resolvers && <Resolvers resolvers={resolvers} />],
-          ]}
-        />
+        <DescriptionList rows={[["Domain", clusterDomain.domain]]} />
       </Card>
+      {resolvers && <Resolvers peers={state.peers} resolvers={resolvers} />}
       <SearchField label="Search the names" onSearch={setSearch} />
       <NameCard<Server>
         title="Servers"
@@ -152,13 +148,6 @@ function rulesNaming({ rules }: State, server: string): string {
 }
 
 type NamesReply = Awaited<ReturnType<Client["listNames"]>>;
-
-function Resolvers({ resolvers }: Pick<NamesReply, "resolvers">) {
-  if (resolvers.length === 0)
-    return "None. The gateways start their resolvers once you name a server or forward a domain.";
-  const texts = resolvers.map(({ name, addresses }) => `${name} (${addresses.join(", ") || "only for its devices"})`);
-  return <Folded items={texts}>{(some) => some.join(", ")}</Folded>;
-}
 
 /** Reads the names of gateways and devices, and the resolvers. */
 async function readHosts(): Promise<{

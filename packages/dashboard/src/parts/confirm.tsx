@@ -1,10 +1,10 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { change } from "../api/readings.ts";
+import { change, useReading } from "../api/readings.ts";
 import { useAction } from "../api/use-action.ts";
 import { type Line, Lines } from "./folded.tsx";
 import { Field, Refusal } from "./parts.tsx";
 
-/** A proposed change, as it was when the confirmation dialog opened. */
+/** A proposed change of an item as it was when the dialog opened. Its effects are those of the present. */
 export interface Question {
   readonly title: string;
   /** The effects of the change. */
@@ -39,24 +39,24 @@ export function Confirm({ verb, ask }: Props) {
 function Dialog({ verb, ask, onClose }: Props & { onClose(): void }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const note = useRef<HTMLInputElement>(null);
-  const asking = useAction<Question>();
+  const [openedAt] = useState(() => performance.now());
   const acting = useAction<void>();
-  const { title, lines = [], steps = [], noteLabel, act } = asking.result ?? {};
-  useLayoutEffect(() => {
-    dialog.current?.showModal();
-    asking.run(async () => ask());
-  }, []);
+  const asking = useReading(["question", openedAt], async () => ask(), { isEnabled: !acting.isRunning });
+  const [confirmed, setConfirmed] = useState<Question>();
+  const { title, lines = [], steps = [], noteLabel, act } = (acting.isRunning ? confirmed : asking.value) ?? {};
+  useLayoutEffect(() => dialog.current?.showModal(), []);
   useLayoutEffect(() => note.current?.focus(), [noteLabel]);
   const close = () => dialog.current?.close();
   const submit = (event: Event): void => {
     event.preventDefault();
+    setConfirmed(asking.value);
     if (act !== undefined) acting.run(() => change(() => act(note.current?.value.trim() ?? "")).then(close));
   };
   return (
     <dialog ref={dialog} aria-label={title ?? verb} onClose={onClose}>
       <form onSubmit={submit}>
         {title !== undefined && <h2>{title}</h2>}
-        {asking.isRunning && <p class="hint">Finding the effects…</p>}
+        {title === undefined && asking.refusal === undefined && <p class="hint">Finding the effects…</p>}
         <Lines lines={lines} />
         {steps.length > 0 && (
           // biome-ignore lint/a11y/noNoninteractiveTabindex: the keyboard must be able to scroll it.
@@ -69,7 +69,7 @@ function Dialog({ verb, ask, onClose }: Props & { onClose(): void }) {
             <input ref={note} autocapitalize="none" />
           </Field>
         )}
-        <Refusal error={asking.refusal ?? acting.refusal} />
+        <Refusal error={acting.refusal ?? asking.refusal} />
         <div class="actions">
           <button type="button" onClick={close}>
             Cancel

@@ -1,29 +1,40 @@
-import type { Change } from "@arctic/client";
 import type { HistoryEntry } from "@arctic/controlplane";
 import { useState } from "preact/hooks";
-import { rollbackTo } from "../edit/rollback.ts";
+import { isOfGateway, rollbackTo } from "../edit/rollback.ts";
 import { Confirm } from "../parts/confirm.tsx";
 import { Lines } from "../parts/folded.tsx";
 import { timeText } from "../parts/format.ts";
-import { List } from "../parts/list.tsx";
+import { List, searchWordsOf } from "../parts/list.tsx";
 import { type Column, Refusal } from "../parts/parts.tsx";
 import type { State } from "../state/cluster.ts";
-import { type LatestChanges, useHistory } from "../state/history.ts";
+import { useHistory } from "../state/history.ts";
 import { hasScope } from "../state/rights.ts";
 
 const PAGE = 50;
-const SHOWN_STEPS = 5;
+const SHOWN_STEPS = 3;
 
-const COLUMNS: readonly Column<HistoryEntry>[] = [
+const UNDO_COLUMN: Column<HistoryEntry> = {
+  head: "Undo",
+  cell: ({ id, steps }) => !steps.every(isOfGateway) && <Confirm verb="Roll back" ask={() => rollbackTo(id)} />,
+};
+
+/** Returns a list for each kind of step. The steps that a search has found are a kind of their own. */
+function stepLines({ steps }: HistoryEntry, words: readonly string[]): string[][] {
+  const isFound = (summary: string): boolean => words.some((word) => summary.toLowerCase().includes(word));
+  const kinds = Map.groupBy(steps, ({ action, type, summary }) => `${action} ${type} ${isFound(summary)}`);
+  return [...kinds.values()].map((alike) => alike.map(({ summary }) => summary));
+}
+
+const columnsFor = (words: readonly string[]): Column<HistoryEntry>[] => [
   { head: "When", cell: ({ at }) => <time dateTime={at}>{timeText(at)}</time>, sortKey: ({ at }) => at },
   { head: "Who", cell: ({ by_name }) => by_name },
   {
     head: "What",
     text: ({ summary, steps }) => [summary, ...steps.map((step) => step.summary)].join(" "),
-    cell: ({ summary, steps }) => (
+    cell: (entry) => (
       <>
-        {summary}
-        {steps.length > 1 && <Lines lines={[steps.map((step) => step.summary)]} shown={SHOWN_STEPS} />}
+        {entry.summary}
+        {entry.steps.length > 1 && <Lines lines={stepLines(entry, words)} shown={SHOWN_STEPS} />}
       </>
     ),
   },
@@ -33,7 +44,8 @@ const COLUMNS: readonly Column<HistoryEntry>[] = [
 /** Lists the changes with their authors and times, newest first. A search reads the whole history. */
 export function HistoryPage({ state }: { readonly state: State }) {
   const [count, setCount] = useState(PAGE);
-  const [isSearching, setSearching] = useState(false);
+  const [words, setWords] = useState<readonly string[]>([]);
+  const isSearching = words.length > 0;
   const { last: latest, refusal } = useHistory(isSearching ? Infinity : count);
   const mayUndo = hasScope(state, "access.write") && hasScope(state, "services.write");
   return (
@@ -50,8 +62,8 @@ export function HistoryPage({ state }: { readonly state: State }) {
             caption="Changes"
             rows={latest.entries}
             keyOf={({ id }) => id}
-            columns={mayUndo ? [...COLUMNS, undoColumn(latest)] : COLUMNS}
-            onSearch={(text) => setSearching(text !== "")}
+            columns={[...columnsFor(words), ...(mayUndo ? [UNDO_COLUMN] : [])]}
+            onSearch={(text) => setWords(searchWordsOf(text))}
           />
           {latest.hasMore && !isSearching && (
             <div class="actions">
@@ -60,21 +72,9 @@ export function HistoryPage({ state }: { readonly state: State }) {
               </button>
             </div>
           )}
-          <p class="hint">This peer's history begins on {timeText(latest.history.since)}.</p>
+          <p class="hint">This peer's history begins on {timeText(latest.since)}.</p>
         </>
       )}
     </>
   );
 }
-
-function undoColumn({ history }: LatestChanges): Column<HistoryEntry> {
-  const ask = ({ id }: HistoryEntry) =>
-    rollbackTo(id, { ...history, changes: history.changes.filter((one) => !isOfGateway(one)) });
-  return {
-    head: "Undo",
-    cell: (entry) => !entry.steps.every(isOfGateway) && <Confirm verb="Roll back" ask={() => ask(entry)} />,
-  };
-}
-
-/** A rollback leaves alone what people have enrolled. */
-const isOfGateway = ({ type }: Change): boolean => type === "enrolment" || type === "person";

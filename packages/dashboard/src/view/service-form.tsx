@@ -37,7 +37,8 @@ const PLACEHOLDERS = {
 };
 
 const entriesOf = <Key extends string>(labels: Record<Key, string>) => Object.entries(labels) as [Key, string][];
-const inRow = (label: string, row: number): string => (row === 0 ? label : `${label} ${row + 1}`);
+/** A row is named by the ending of its labels. A stored route's row has its id, so input stays with it if other routes go. */
+const newRow = (at: number): string => (at === 0 ? "" : ` of new route ${at + 1}`);
 
 /** `id` is empty for a new service. */
 export function ServiceForm({ state, id }: { readonly state: State; readonly id: string }) {
@@ -113,21 +114,24 @@ function sectionsOf({ peers }: State, service: Service | undefined, typed: Typed
 
 /** Offers one empty route after the last one. */
 function routeSections(service: Service | undefined, typed: Typed): Section[] {
-  const { routes = [] } = service ?? {};
-  const isTyped = (row: number): boolean => Object.values(ROUTE_LABELS).some((label) => inRow(label, row) in typed);
-  let count = routes.length;
-  while (isTyped(count)) count += 1;
-  const fieldsOf = (row: number): FieldSpec[] =>
+  const fieldsOf = (row: string, route?: Service["routes"][number]): FieldSpec[] =>
     entriesOf(ROUTE_LABELS).map(([field, label]) => ({
-      label: inRow(label, row),
+      label: label + row,
       placeholder: PLACEHOLDERS[field],
-      initial: String(routes[row]?.[field] || ""),
+      initial: String(route?.[field] || ""),
     }));
-  return Array.from({ length: count + 1 }, (_, row) => ({
-    title: `Route ${row + 1}`,
-    fields: fieldsOf(row),
-    note: row === 0 && count > 0 && "To remove a route, empty its fields.",
+  const stored = (service?.routes ?? []).map((route) => ({
+    title: `Route ${route.route_id}`,
+    fields: fieldsOf(` of route ${route.route_id}`, route),
+    note: "To remove the route, empty its fields.",
   }));
+  let typedRows = 0;
+  while (Object.values(ROUTE_LABELS).some((label) => label + newRow(typedRows) in typed)) typedRows += 1;
+  const added = Array.from({ length: typedRows + 1 }, (_, at) => ({
+    title: at === 0 ? "New route" : `New route ${at + 1}`,
+    fields: fieldsOf(newRow(at)),
+  }));
+  return [...stored, ...added];
 }
 
 async function review({ peers }: State, form: TypedForm, old: Service | undefined): Promise<Draft<Service>> {
@@ -147,7 +151,8 @@ async function review({ peers }: State, form: TypedForm, old: Service | undefine
     throw error instanceof RequestError ? explained(error, rows) : error;
   };
   const opening = await request("POST", "/v1/services/check", {
-    body: { ...terms, source_peer_id, follows_rules },
+    // The lines contain the name, so a new name would make each of them differ.
+    body: { ...terms, name: old?.name ?? terms.name, source_peer_id, follows_rules },
   }).catch(explain);
   const removed = entriesOf(INTERFACE_LABELS).filter(([field, label]) => old?.[field] && form.text(label) === "");
   const body = {
@@ -164,19 +169,21 @@ async function review({ peers }: State, form: TypedForm, old: Service | undefine
   const carried = routes.map(
     ({ source_cidr = "any client", dest_cidr = "any address" }) => `Carries ${source_cidr} → ${dest_cidr}.`,
   );
-  return { effects: [carried, ...linesOf(effectsBetween(old, opening))], save: () => send().catch(explain) };
+  const limit = form.text(LIMIT) === "" ? "It has no limit." : `Its limit is ${form.text(LIMIT)}.`;
+  return { effects: [carried, limit, ...linesOf(effectsBetween(old, opening))], save: () => send().catch(explain) };
 }
 
 /** Returns the routes that are not empty, and the row of each. */
-function routesIn(form: TypedForm): { routes: Record<string, string | number | undefined>[]; rows: number[] } {
+function routesIn(form: TypedForm): { routes: Record<string, string | number | undefined>[]; rows: string[] } {
   const routes = [];
   const rows = [];
-  for (let row = 0; form.has(inRow(ROUTE_LABELS.dest_cidr, row)); row += 1) {
-    const given = entriesOf(ROUTE_LABELS).map(([field, label]) => [field, form.text(inRow(label, row))]);
+  for (const first of form.labels.filter((label) => label.startsWith(ROUTE_LABELS.dest_cidr))) {
+    const row = first.slice(ROUTE_LABELS.dest_cidr.length);
+    const given = entriesOf(ROUTE_LABELS).map(([field, label]) => [field, form.text(label + row)]);
     const route = Object.fromEntries(given.filter(([, text]) => text !== ""));
     if (Object.keys(route).length === 0) continue;
     if (route.dest_cidr === undefined && route.source_cidr === undefined)
-      throw mistakeAt(inRow(ROUTE_LABELS.dest_cidr, row), "Enter the route's destinations or its clients.");
+      throw mistakeAt(first, "Enter the route's destinations or its clients.");
     routes.push({ priority: 0, ...route });
     rows.push(row);
   }
@@ -184,10 +191,10 @@ function routesIn(form: TypedForm): { routes: Record<string, string | number | u
 }
 
 /** The request has no empty routes, so its numbers differ from the form's. */
-function explained(refusal: RequestError, rows: readonly number[]): Error {
+function explained(refusal: RequestError, rows: readonly string[]): Error {
   if (isUnknownField(refusal)) return new Error("The source peer does not know one of these settings. Upgrade it.");
   const { path = "", message = "" } = refusal.issues[0] ?? {};
   const [list, at, field = "dest_cidr"] = path.split(".");
   const row = list === "routes" ? rows[Number(at)] : undefined;
-  return row === undefined ? refusal : mistakeAt(inRow(ROUTE_LABELS[field as keyof typeof ROUTE_LABELS], row), message);
+  return row === undefined ? refusal : mistakeAt(ROUTE_LABELS[field as keyof typeof ROUTE_LABELS] + row, message);
 }

@@ -131,10 +131,11 @@ function bytesOf({ traffic }: Service, field: "bytes_in" | "bytes_out"): number 
   return traffic === undefined ? 0 : traffic.pegasus[field] + traffic.tempest[field];
 }
 
-function deletion(service: Service): Question {
+async function deletion(service: Service): Promise<Question> {
+  const present = await request("GET", `/v1/services/${service.id}`);
   return {
     title: `Delete ${service.name}?`,
-    lines: ["The connections that it carries end at once.", ...linesOf(effectsBetween(service, undefined))],
+    lines: ["The connections that it carries end at once.", ...linesOf(effectsBetween(present, undefined))],
     act: async () => {
       await request("DELETE", `/v1/services/${service.id}`, { headers: unchangedSince(service.etag ?? "*") });
       location.replace("#/services");

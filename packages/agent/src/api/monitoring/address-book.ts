@@ -26,13 +26,16 @@ export interface DeviceAddress {
   readonly person?: string;
   /** A device keeps its key when it is renamed. */
   readonly public_key?: string;
+  readonly groups?: readonly string[];
 }
 
-/** A network or a server had these addresses until this time. `name` is its present name. */
+/** A network, a group or a server had these addresses until this time. `name` is its present name. */
 export interface FormerRange {
   readonly name: string;
   readonly cidr: Cidr;
   readonly until: Millis;
+  /** Present for a network: its addresses at its own site, and its gateways. */
+  readonly lan?: { readonly real: Cidr; readonly peer_ids: readonly string[] };
 }
 
 /** The machines that an address, a CIDR or a name stands for. */
@@ -48,6 +51,7 @@ const CLOCK_TOLERANCE_MS = 120_000;
 
 export class AddressBook {
   readonly #access: Access;
+  readonly #self: PeerId;
   /** This gateway's mapped networks, each with its real addresses. */
   readonly #mapped: readonly { readonly real: Cidr; readonly shared: Cidr }[];
   /** The oldest first. */
@@ -63,7 +67,8 @@ export class AddressBook {
     formerRanges: readonly FormerRange[] = [],
   ) {
     this.#access = access;
-    this.#formerRanges = formerRanges;
+    this.#self = self;
+    this.#formerRanges = formerRanges.toSorted((a, b) => a.until - b.until);
     this.#mapped = access.networks.flatMap((site) => {
       const real = site.peer_ids.includes(self) ? realAddressesOf(site) : undefined;
       return real === undefined ? [] : { real, shared: site.addresses };
@@ -82,6 +87,8 @@ export class AddressBook {
   machineAt(seen: string, isLocal: boolean, at: Millis): Machine {
     const parsed = parseAnyAddress(seen);
     if (parsed === undefined) return { address: seen };
+    const former = this.#inFormerNetwork(parsed, isLocal, at);
+    if (former !== undefined) return former;
     const own = isLocal ? this.#mapped.find(({ real }) => isInCidr(real, parsed)) : undefined;
     const shared = own === undefined ? parsed : translated(parsed, own.real, own.shared);
     const address = formatAddress(shared);
@@ -96,6 +103,19 @@ export class AddressBook {
     return { address, local_address, network: site.name, device: site.device, name };
   }
 
+  /** Returns `undefined` unless the address was in a network whose addresses or mapping have changed since. */
+  #inFormerNetwork(seen: IpAddress, isLocal: boolean, at: Millis): Machine | undefined {
+    for (const { name, cidr, lan, until } of this.#formerRanges) {
+      if (lan === undefined || until < at || cidr.prefix === 0) continue;
+      const range = isLocal && lan.peer_ids.includes(this.#self) ? lan.real : cidr;
+      if (!isInCidr(range, seen)) continue;
+      const address = formatAddress(translated(seen, range, cidr));
+      const real = formatAddress(translated(seen, range, lan.real));
+      return { address, local_address: real === address ? undefined : real, network: name };
+    }
+    return undefined;
+  }
+
   /** Takes a CIDR, or the name of a network, a group, a server, or a present or former device. Returns `undefined` for an unknown name. */
   select(selector: string): MachineSelection | undefined {
     const cidr = parseCidr(selector);
@@ -107,14 +127,20 @@ export class AddressBook {
     const names = new Set([selector, ...(isServer || isGateway ? [] : networks.map(({ name }) => name))]);
     const devices = this.#devicesWhere(({ name }) => names.has(name));
     const former = this.#formerRanges.filter(({ name }) => names.has(name));
-    if (addresses.length + devices.addresses.length + former.length === 0) return undefined;
+    const members = this.#devicesWhere(({ groups }) => groups?.includes(selector) === true);
+    if (addresses.length + devices.addresses.length + members.addresses.length + former.length === 0) return undefined;
     // A device's present address may have belonged to another device before.
     const held = new Set(devices.addresses.map(formatCidr));
     const lans = addresses.filter((one) => !held.has(formatCidr(one)));
     return {
-      addresses: [...this.#withRealForms([...lans, ...former.map(({ cidr }) => cidr)]), ...devices.addresses],
+      addresses: [
+        ...this.#withRealForms([...lans, ...former.flatMap(({ cidr, lan }) => [cidr, lan?.real ?? cidr])]),
+        ...devices.addresses,
+        ...members.addresses,
+      ],
       includes: (machine, at) =>
         devices.includes(machine, at) ||
+        this.#holderOf(machine.address, at)?.groups?.includes(selector) === true ||
         isIn([...lans, ...former.flatMap(({ cidr, until }) => (at <= until ? cidr : []))], machine.address),
     };
   }
@@ -187,7 +213,13 @@ export function addressBookOf(peer: LocalPeer, past: PastAddresses = { devices: 
   const deviceAddresses = node.registry.live("policy").flatMap((record) =>
     deviceVersionsIn([record])
       .filter(() => node.cluster.clients.deciderOf(record, "access.write") !== undefined)
-      .map(({ name, address, public_key }) => ({ name, address, public_key, since: versionAt(record.version) })),
+      .map(({ name, address, public_key, groups }) => ({
+        name,
+        address,
+        public_key,
+        groups,
+        since: versionAt(record.version),
+      })),
   );
   return new AddressBook(
     policy.access,

@@ -19,7 +19,10 @@ export function pastAddressesIn(history: HistoryStore): PastAddresses {
 
 function holderIn({ type, name, at, after }: Change): DeviceAddress[] {
   if (after === undefined) return [];
-  const more = type === "enrolment" ? { person: String(after.person) } : { public_key: String(after.public_key) };
+  const more =
+    type === "enrolment"
+      ? { person: String(after.person) }
+      : { public_key: String(after.public_key), groups: groupsIn(after) };
   return [{ name, address: String(after.address), since: Date.parse(at), ...more }];
 }
 
@@ -29,11 +32,22 @@ function rangesIn(changes: readonly Change[]): FormerRange[] {
   return changes.flatMap(({ name: then, at, before, after }) => {
     const name = presentNames.get(then) ?? then;
     presentNames.set(before?.name, name);
+    const until = Date.parse(at);
     const kept = cidrsIn(after);
-    const ended = cidrsIn(before).filter((text) => !kept.includes(text));
-    return ended.flatMap((text) => parseCidr(text) ?? []).map((cidr) => ({ name, cidr, until: Date.parse(at) }));
+    const real = parseCidr(String(before?.cidr));
+    const lan = real && { real, peer_ids: before?.peer_ids as string[] };
+    const leftGroups = groupsIn(before).filter((group) => !groupsIn(after).includes(group));
+    return cidrsIn(before).flatMap((text): FormerRange[] => {
+      const cidr = parseCidr(text);
+      if (cidr === undefined) return [];
+      const ofGroups = leftGroups.map((group) => ({ name: group, cidr, until }));
+      const hasMoved = !kept.includes(text) || before?.cidr !== after?.cidr;
+      return hasMoved ? [{ name, cidr, until, ...(lan && { lan }) }, ...ofGroups] : ofGroups;
+    });
   });
 }
+
+const groupsIn = ({ groups = [] }: Change["after"] = {}): string[] => groups as string[];
 
 function cidrsIn({ cidr, as = cidr, addresses = [] }: Change["after"] = {}): string[] {
   const hosts = (addresses as string[]).map((address) => `${address}/${address.includes(":") ? 128 : 32}`);

@@ -95,3 +95,20 @@ it("finds a server's flows at its former address, until it has moved", () => {
     false,
   ]);
 });
+
+it("finds a former member of a group, and shows a flow with the mapping of its time", () => {
+  const cidr = parseCidr("192.168.1.0/24") as Cidr;
+  const holders = [
+    { name: "new", address: "10.213.0.1", groups: ["crew"], since: 0 },
+    { name: "new", address: "10.213.0.1", groups: [], since: HOUR },
+  ];
+  const past = new AddressBook(access, SELF, holders, [
+    { name: "here", cidr, until: HOUR, lan: { real: cidr, peer_ids: [SELF] } },
+  ]);
+  const times = [HOUR / 2, 2 * HOUR];
+  expect(times.map((at) => past.select("crew")?.includes(past.machineAt("10.213.0.1", true, at), at))).toEqual([
+    true,
+    false,
+  ]);
+  expect(times.map((at) => past.machineAt("192.168.1.5", true, at).address)).toEqual(["192.168.1.5", "10.77.1.5"]);
+});

@@ -25,9 +25,10 @@ const PATH_ORDER = ["entry", "both", "transit", "exit"];
 /** Lists each flow once, whether one gateway has logged it or several. */
 export function mergeFlows(replies: readonly GatewayReply<FlowList>[], limit: number): FlowsView {
   const answers = replies.filter((reply) => reply.state === "answered");
+  // The newest first: a limit cuts each log at another time, so only the oldest records can lack their other half.
   const records = answers
     .flatMap(({ peer, value }) => value.flows.map((flow) => recordOf(flow, peer)))
-    .sort((a, b) => PATH_ORDER.indexOf(a.flow.side) - PATH_ORDER.indexOf(b.flow.side) || a.start - b.start);
+    .sort((a, b) => PATH_ORDER.indexOf(a.flow.side) - PATH_ORDER.indexOf(b.flow.side) || b.start - a.start);
   const byEnds = Map.groupBy(records, ({ flow }) => `${flow.client.address} ${flow.port}`);
   const flows = [...byEnds.values()]
     .flatMap((group) => {
