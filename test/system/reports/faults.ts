@@ -177,7 +177,12 @@ export const FAULTS: readonly SeededFault[] = [
     ["networks update b --peer b,c"],
     ["networks update b --peer b"],
   ),
-  mistake("two peers with one name", "same_name", ["peers update c --name b"], ["rollback --yes"]),
+  mistake(
+    "two services with one name",
+    "same_name",
+    [`${SERVICE} 10.71.4.0/25 --name x`, `${SERVICE} 10.71.4.128/25 --name y`, "services update y --name x"],
+    ["rollback --yes", "services delete x --yes", "services delete y --yes"],
+  ),
   mistake(
     "two services with one route",
     "service_shadowed y",

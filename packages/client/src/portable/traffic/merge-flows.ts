@@ -25,14 +25,13 @@ const PATH_ORDER = ["entry", "both", "transit", "exit"];
 /** Lists each flow once, whether one gateway has logged it or several. */
 export function mergeFlows(replies: readonly GatewayReply<FlowList>[], limit: number): FlowsView {
   const answers = replies.filter((reply) => reply.state === "answered");
-  // The newest first: a limit cuts each log at another time, so only the oldest records can lack their other half.
   const records = answers
     .flatMap(({ peer, value }) => value.flows.map((flow) => recordOf(flow, peer)))
-    .sort((a, b) => PATH_ORDER.indexOf(a.flow.side) - PATH_ORDER.indexOf(b.flow.side) || b.start - a.start);
+    .sort((a, b) => PATH_ORDER.indexOf(a.flow.side) - PATH_ORDER.indexOf(b.flow.side) || a.start - b.start);
   const byEnds = Map.groupBy(records, ({ flow }) => `${flow.client.address} ${flow.port}`);
   const flows = [...byEnds.values()]
     .flatMap((group) => {
-      const paths = group.map((record): Path => [record]);
+      const paths = closestFirst(group).map((record): Path => [record]);
       // The exit's proxy uses another source port if the client's port is taken there, so TCP gets a second pass.
       return joinPaths(joinPaths(paths, hasSameClientPort), isTcp);
     })
@@ -57,6 +56,23 @@ type Path = [FlowRecord, ...FlowRecord[]];
 function recordOf(flow: LoggedFlow, gateway: FlowRecord["gateway"]): FlowRecord {
   const end = flow.ended_at === undefined ? Infinity : Date.parse(flow.ended_at);
   return { flow, gateway, start: Date.parse(flow.started_at), end };
+}
+
+/**
+ * Orders each side's records by their distance from a record of an earlier side. A limit cuts each log at another time,
+ * and a record whose other half is missing must not take the half of its neighbour.
+ */
+function closestFirst(group: readonly FlowRecord[]): FlowRecord[] {
+  const ranked = group.map((record) => {
+    const side = PATH_ORDER.indexOf(record.flow.side);
+    const earlier = group.filter(({ flow }) => PATH_ORDER.indexOf(flow.side) < side);
+    const distance = earlier.reduce(
+      (least, { start }) => Math.min(least, Math.abs(start - record.start)),
+      CLOCK_TOLERANCE_MS,
+    );
+    return { record, side, distance };
+  });
+  return ranked.sort((a, b) => a.side - b.side || a.distance - b.distance).map(({ record }) => record);
 }
 
 const hasSameClientPort = (one: LoggedFlow, other: LoggedFlow): boolean => one.client_port === other.client_port;

@@ -115,7 +115,9 @@ describe("a rule with exceptions", () => {
     const given = rule("north", "all", except);
     const access = new Access(NETWORKS, [given], servers);
     expect(access.connections()).toEqual([]);
-    expect(access.problemOfRule(given)).toContain("allows nothing, because the addresses of its exception");
+    expect(access.problemOfRule(given)).toContain(
+      "allows nothing, because Arctic cannot tell which addresses its exception",
+    );
   });
 
   it("allows nothing at a peer that has its record before the record of its server", () => {
