@@ -76,11 +76,11 @@ test("a rule as an earlier release signs it stays closed through edits, files an
     await said(line);
     await verdict("10.2.0.1").toMatch(/^not allowed/);
   }
-  const login = "hq (10.1.0.0/24) → peer-1.gateway (10.2.0.1/32): all ports; open already: icmp";
-  expect(await said("access update old --open-gateways")).toContain(`This opens ${login}`);
+  const login = "hq (10.1.0.0/24) → peer-1.gateway (10.2.0.1/32): all ports";
+  expect(await said("access update old --open-gateways")).toContain(`This opens ${login}; open already: icmp`);
   await verdict("10.2.0.1").toBe("allowed by the rule old");
-  expect(await said("access update old --no-open-gateways --dry-run")).toContain(`This closes ${login}`);
-  expect(await said("rollback --yes")).toContain(`closes ${login}`);
+  expect(await said("access update old --no-open-gateways --dry-run")).toContain(`This closes ${login} except icmp`);
+  expect(await said("rollback --yes")).toContain(`closes ${login} except icmp`);
   await verdict("10.2.0.1").toMatch(/^not allowed/);
 });
 
