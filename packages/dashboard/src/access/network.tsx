@@ -14,14 +14,10 @@ import { nameOf } from "../state/names.ts";
 import { hasScope } from "../state/rights.ts";
 import { Rules } from "./rules.tsx";
 
-/** Returns a function that gives a network's state. The API says `unknown` if no rule connects it to another site. */
-export function networkWord({ overview, peers }: State): (network: Network) => string {
+/** Returns a function that gives a network's state, as `status` has it. */
+export function networkWord({ overview }: State): (network: Network) => string {
   const stateByName = new Map(overview.networks.map(({ name, state }) => [name, state]));
-  const unknown = new Set(peers.flatMap(({ id, is_unknown }) => (is_unknown ? id : [])));
-  return ({ name, peer_ids }) => {
-    const state = stateByName.get(name) ?? "unknown";
-    return state === "unknown" && !peer_ids.some((id) => unknown.has(id)) ? "no rule" : state;
-  };
+  return ({ name }) => stateByName.get(name) ?? "unknown";
 }
 
 export function NetworkPage({ state, name }: { readonly state: State; readonly name: string }) {

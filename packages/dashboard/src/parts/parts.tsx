@@ -25,7 +25,6 @@ const TONES: Readonly<Record<string, string>> = {
   ended: "warn",
   suspended: "warn",
   unknown: "calm",
-  "no rule": "calm",
   "not tested": "calm",
   degraded: "warn",
   unreachable: "warn",
