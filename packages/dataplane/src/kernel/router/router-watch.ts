@@ -142,7 +142,8 @@ export class RouterWatch {
     const wasRefused = (cidr: Cidr) => this.refused.some(({ destination }) => destination === formatCidr(cidr));
     const refused = questions.distant.filter(({ real }) => isOpen(real) && (this.#isWrong(real) || wasRefused(real)));
     await this.#conclude(questions.isAtItsSite ? [] : refused.map((one) => factsOf(one, questions)));
-    return doubted.length === 0;
+    // Silence settles nothing: a router limits the rate of its errors, so it may answer in the next round.
+    return doubted.length === 0 && [...distant, ...destinations].every((one) => confirmed.has(one) || !isOpen(one));
   }
 
   async #conclude(refused: RouterFindings["refused"]): Promise<void> {
