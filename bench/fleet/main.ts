@@ -14,6 +14,8 @@ const SIZE = 10;
 const ROUNDS = 3;
 const SINGLE_WRITES = 11;
 const BURST = 1_000;
+/** A call to a member has a time limit. */
+const CHURN_STEP = 20_000;
 /** The medians of this many replacements stand for the tenth and for the last. */
 const WINDOW = 15;
 /** The limit leaves room for the noise between two runs. */
@@ -108,13 +110,13 @@ async function measureCatchingUp() {
   }
 }
 
-/** The larger heap of a writer and a reader, after 20,000 and after 100,000 shared values that were deleted again. */
+/** The larger heap of a writer and a reader, after 300,000 and after 400,000 shared values that were deleted again. */
 async function measureChurn() {
   const settings = { system: "arctic", secret: createSecret() };
   const writer = await startMember(settings);
   const members = [writer, await startMember({ ...settings, seed: writer.address })];
   const heapAfter = async (writes: number) => {
-    await call(writer, "churn", writes);
+    for (let done = 0; done < writes; done += CHURN_STEP) await call(writer, "churn", CHURN_STEP);
     await sleep(2_000);
     return Math.max(...(await Promise.all(members.map((member) => call<number>(member, "heapMb")))));
   };
