@@ -15,6 +15,7 @@ import type { FieldSpec, TypedForm } from "../form/typed-form.ts";
 import type { State } from "../state/cluster.ts";
 import { hasScope } from "../state/rights.ts";
 import { HandOver, type IssuedFile, putWithNewKey } from "./hand-over.tsx";
+import { expiryOf } from "./states.tsx";
 
 /**
  * The settings of a WireGuard file. `empty` is the keyword for an empty list, which lets a device override a default.
@@ -74,7 +75,7 @@ export function DeviceForm({ state, name }: { readonly state: State; readonly na
     };
     const notes = form.text("Public key") === "" ? [] : ["Its current key stops working."];
     const draft = await draftOf({ type: "device", name }, value, old?.etag, notes);
-    return { ...draft, effects: withExpiry(draft.effects, "device", old?.expires_at, value.expires_at) };
+    return { ...draft, effects: withExpiry(draft.effects, "device", old && expiryOf(old), value.expires_at) };
   };
   return (
     <ChangeForm
@@ -102,7 +103,7 @@ function sectionsOf(state: State, old: Device | undefined): Section[] {
       names: groupsOf(state.devices),
       initial: old?.groups.join(", "),
     },
-    expiryField(old?.expires_at),
+    expiryField(old && expiryOf(old)),
     { label: "Description", path: "description", initial: old?.description },
   ];
   const addresses = [
@@ -132,7 +133,7 @@ function deviceIn(form: TypedForm, old: Device | undefined) {
     address: form.text("Address") || old?.address,
     network: form.text("Network behind it") || undefined,
     description: form.text("Description") || undefined,
-    expires_at: expiryIn(form, "device", old?.expires_at),
+    expires_at: expiryIn(form, "device", old && expiryOf(old)),
   };
 }
 

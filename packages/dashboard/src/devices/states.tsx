@@ -36,9 +36,13 @@ export function connectionWord(state: DeviceState | undefined): string {
   return state.code === "expired" && isSuspended(state.facts) ? "suspended" : CONNECTION_WORDS[state.code];
 }
 
+/** A suspension keeps the device's own expiry. */
+export const expiryOf = (device: Device): string | undefined => (device.suspension ?? device).expires_at;
+
 /** Returns `undefined` if the device never expires. */
 export function expiryText(device: Device): string | undefined {
-  return isSuspended(device) ? "suspended" : device.expires_at && timeText(device.expires_at);
+  const expires_at = expiryOf(device);
+  return isSuspended({ expires_at }) ? "suspended" : expires_at && timeText(expires_at);
 }
 
 export const handshakeOf = (state: DeviceState | undefined): string | undefined =>

@@ -7,6 +7,7 @@ import { effectsOf } from "../edit/effects.ts";
 import { expiryFrom } from "../edit/expiry-field.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
+import { expiryOf } from "./states.tsx";
 
 export async function suspension({ name }: Device, notes: readonly string[]): Promise<Question> {
   const change: PolicyChange = { type: "suspension", name, value: {} };
@@ -24,7 +25,7 @@ export async function suspension({ name }: Device, notes: readonly string[]): Pr
 export async function resumption(device: Device): Promise<Question> {
   const change: PolicyChange = { type: "suspension", name: device.name, value: null };
   const title = `Resume ${device.name}?`;
-  const { expires_at } = device.suspension ?? device;
+  const expires_at = expiryOf(device);
   if (expires_at !== SUSPENDED_EXPIRY) {
     const expiry = expires_at === undefined ? "" : `, until ${timeText(expires_at)}`;
     return {
