@@ -202,4 +202,28 @@ describeInBrowser("the dashboard's forms", () => {
     await page.goto((await client.createDashboardLink(false)).url);
     await page.locator("nav").waitFor();
   });
+
+  it("shows a suspended device's expiry, and a colleague's change of it", async () => {
+    await office.founder.ok("devices update laptop-7 --expires 2099-03-15T12:00:00Z");
+    await office.founder.ok("devices suspend laptop-7");
+    await open("#/devices/show/laptop-7");
+    await page.getByRole("button", { name: "Resume" }).waitFor();
+    await open("#/devices/edit/laptop-7");
+    expect(await field("Expires").inputValue()).toMatch(/^2099-03-1/);
+    await fill({ Expires: "2099-06-15" });
+    await office.founder.ok("devices update laptop-7 --expires 1h");
+    await see("was changed while you were editing it");
+    await press("Review");
+    await press("Save");
+    await page.getByRole("heading", { name: "laptop-7", exact: true }).waitFor();
+    expect((await client.getDevice("laptop-7")).suspension?.expires_at).toMatch(/^2099-06-1/);
+  });
+
+  it("finds an object's changes from before its rename in the history", async () => {
+    await office.founder.ok("networks add 10.1.7.0/24 --peer peer-0 --name oldnet");
+    await office.founder.ok("networks update oldnet --name newnet");
+    await open("#/history");
+    await page.getByLabel("Search the changes").fill("newnet");
+    await see("created network oldnet");
+  });
 });

@@ -84,7 +84,12 @@ function SummaryTable(props: {
   readonly selected: SurveyedLink;
   readonly onSelect: (link: SurveyedLink) => void;
 }) {
-  const rate = (bps: number | undefined): string => (bps === undefined ? "–" : rateText(bps));
+  const rates = (mean: number | undefined, peak: number | undefined) => (
+    <>
+      {mean === undefined ? "–" : rateText(mean)}
+      {peak !== undefined && <div class="hint">{`peak ${rateText(peak)}`}</div>}
+    </>
+  );
   const choice = (link: SurveyedLink) => (
     <label class="link-choice">
       <input type="radio" name="link" checked={link === props.selected} onChange={() => props.onSelect(link)} />
@@ -99,10 +104,11 @@ function SummaryTable(props: {
       columns={[
         { head: "Link", cell: choice },
         { head: "Round trip", cell: (link) => millisText(link.rtt_ms), isNumber: true },
-        { head: "Worst", cell: (link) => millisText(link.worst_rtt_ms), isNumber: true },
+        { head: "Worst round trip", cell: (link) => millisText(link.worst_rtt_ms), isNumber: true },
         { head: "Loss", cell: (link) => lossText(link.loss), isNumber: true },
-        { head: "Sent", cell: (link) => rate(link.sent_bps), isNumber: true },
-        { head: "Received", cell: (link) => rate(link.received_bps), isNumber: true },
+        { head: "Worst loss", cell: (link) => lossText(link.worst_loss), isNumber: true },
+        { head: "Sent", cell: (link) => rates(link.sent_bps, link.peak_sent_bps), isNumber: true },
+        { head: "Received", cell: (link) => rates(link.received_bps, link.peak_received_bps), isNumber: true },
         {
           head: "Down",
           cell: (link) => (link.outage_count === 0 ? "none" : secondsText(link.down_seconds)),

@@ -1,5 +1,5 @@
-import type { HistoryEntry } from "@arctic/controlplane";
-import { useState } from "preact/hooks";
+import { type HistoryEntry, lineagesOf } from "@arctic/controlplane";
+import { useMemo, useState } from "preact/hooks";
 import { isOfGateway, rollbackTo } from "../edit/rollback.ts";
 import { Confirm } from "../parts/confirm.tsx";
 import { Lines } from "../parts/folded.tsx";
@@ -25,12 +25,23 @@ function stepLines({ steps }: HistoryEntry, words: readonly string[]): string[][
   return [...kinds.values()].map((alike) => alike.map(({ summary }) => summary));
 }
 
-const columnsFor = (words: readonly string[]): Column<HistoryEntry>[] => [
+/** Returns all names that each step's object has had, by the step's id. */
+function namesByStep(entries: readonly HistoryEntry[]): ReadonlyMap<string, string> {
+  const steps = entries.flatMap((entry) => entry.steps);
+  return new Map(
+    lineagesOf(steps).flatMap((lineage) => {
+      const names = [...new Set(lineage.map(({ name }) => name))].join(" ");
+      return lineage.map(({ id }) => [id, names] as const);
+    }),
+  );
+}
+
+const columnsFor = (words: readonly string[], names: ReadonlyMap<string, string>): Column<HistoryEntry>[] => [
   { head: "When", cell: ({ at }) => <time dateTime={at}>{timeText(at)}</time>, sortKey: ({ at }) => at },
   { head: "Who", cell: ({ by_name }) => by_name },
   {
     head: "What",
-    text: ({ summary, steps }) => [summary, ...steps.map((step) => step.summary)].join(" "),
+    text: ({ summary, steps }) => [summary, ...steps.flatMap((step) => [step.summary, names.get(step.id)])].join(" "),
     cell: (entry) => (
       <>
         {entry.summary}
@@ -47,6 +58,7 @@ export function HistoryPage({ state }: { readonly state: State }) {
   const [words, setWords] = useState<readonly string[]>([]);
   const isSearching = words.length > 0;
   const { last: latest, refusal } = useHistory(isSearching ? Infinity : count);
+  const names = useMemo(() => namesByStep(latest?.entries ?? []), [latest]);
   const mayUndo = hasScope(state, "access.write") && hasScope(state, "services.write");
   return (
     <>
@@ -62,7 +74,7 @@ export function HistoryPage({ state }: { readonly state: State }) {
             caption="Changes"
             rows={latest.entries}
             keyOf={({ id }) => id}
-            columns={[...columnsFor(words), ...(mayUndo ? [UNDO_COLUMN] : [])]}
+            columns={[...columnsFor(words, names), ...(mayUndo ? [UNDO_COLUMN] : [])]}
             onSearch={(text) => setWords(searchWordsOf(text))}
           />
           {latest.hasMore && !isSearching && (

@@ -1,5 +1,5 @@
 import type { Peer, Report } from "@arctic/client";
-import { bytesText, rateText } from "@arctic/client/portable";
+import { agoText, bytesText, rateText } from "@arctic/client/portable";
 import { pathText } from "@arctic/controlplane";
 import { request } from "../api/request.ts";
 import { useAction } from "../api/use-action.ts";
@@ -37,8 +37,8 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
             ["Addresses", peer.addresses.join(", ")],
             ["Networks", reported?.networks.map(({ cidr, link }) => `${cidr} (${link})`).join(", ")],
             ["Agent", peer.is_follower ? "none: it embeds core, and follows the cluster" : peer.agent_version],
-            ["Last seen", peer.is_down === true && peer.last_seen_at && new Date(peer.last_seen_at).toLocaleString()],
-            ["Data plane", !peer.has_dataplane && "none, so it carries no traffic"],
+            ["Last seen", !peer.is_local && peer.last_seen_at && lastSeenText(peer, peer.last_seen_at)],
+            ["Data plane", peer.has_dataplane ? "yes" : "none, so it carries no traffic"],
             ["Answers", peer.api_access === "full" ? "operators and peers" : "only other peers"],
             ["Role", peer.entry && `${peer.entry.role}, since ${timeText(peer.entry.claimed_at)}`],
             ["Dashboard", peer.dashboard === false && "off"],
@@ -113,6 +113,10 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
   );
 }
 
+function lastSeenText({ is_down }: Peer, at: string): string {
+  return is_down === true ? new Date(at).toLocaleString() : agoText(at, Date.now());
+}
+
 function Uplinks({ uplinks = [] }: Pick<Report, "uplinks">) {
   return uplinks.length === 0 ? null : (
     <Card title="Uplinks">
@@ -128,7 +132,8 @@ function Uplinks({ uplinks = [] }: Pick<Report, "uplinks">) {
           { head: "Loss", cell: ({ loss }) => lossText(loss), isNumber: true },
           { head: "Sends", cell: ({ rate_out_bps }) => rateText(rate_out_bps), isNumber: true },
           { head: "Receives", cell: ({ rate_in_bps }) => rateText(rate_in_bps), isNumber: true },
-          { head: "In total", cell: (one) => bytesText(one.bytes_in + one.bytes_out), isNumber: true },
+          { head: "Sent", cell: ({ bytes_out }) => bytesText(bytes_out), isNumber: true },
+          { head: "Received", cell: ({ bytes_in }) => bytesText(bytes_in), isNumber: true },
         ]}
       />
       {uplinks.map(

@@ -167,7 +167,8 @@ async function review({ peers }: State, form: TypedForm, old: Service | undefine
       ? request("POST", "/v1/services", { body: { ...body, source_peer_id }, headers })
       : request("PUT", `/v1/services/${old.id}`, { body, headers });
   const carried = routes.map(
-    ({ source_cidr = "any client", dest_cidr = "any address" }) => `Carries ${source_cidr} → ${dest_cidr}.`,
+    ({ source_cidr = "any client", dest_cidr = "any address", priority, weight }) =>
+      `Carries ${source_cidr} → ${dest_cidr}${priority ? `, priority ${priority}` : ""}${weight ? `, weight ${weight}` : ""}.`,
   );
   const limit = form.text(LIMIT) === "" ? "It has no limit." : `Its limit is ${form.text(LIMIT)}.`;
   return { effects: [carried, limit, ...linesOf(effectsBetween(old, opening))], save: () => send().catch(explain) };
