@@ -112,6 +112,7 @@ async function reportsOf({ run, shell }: Tools, silent: string | undefined): Pro
   for (const name of GATEWAYS.filter((one) => one !== silent))
     reports.push(await listed(`status --url https://${uplinkOf(name)}:${AGENT_PORT}`, "problems"));
   const metrics = await shell("b", `curl -sk https://127.0.0.1:${AGENT_PORT}/metrics`);
-  const series = [...metrics.matchAll(/^arctic_problems\{code="(\w+)".*subject="(.*)"/gm)];
-  return [...reports, ["the metrics of b", series.map(([, code, name]) => `${code} ${name}`.trim())]];
+  const series = [...metrics.matchAll(/^arctic_problems\{code="(\w+)".*subject="(.*)"\} (\d+)$/gm)];
+  const counted = series.flatMap(([, code, name, count]) => Array(Number(count)).fill(`${code} ${name}`.trim()));
+  return [...reports, ["the metrics of b", counted]];
 }

@@ -241,10 +241,11 @@ export const FAULTS: readonly SeededFault[] = [
   firewall("the entry's firewall drops what it forwards", ["firewall_drops c"], "c", "forward", 'oifname "arx-0" drop'),
   firewall("a firewall drops UDP, so the links carry it", [], "b", "input", "udp dport 51840 drop"),
   {
-    name: "no server answers for a forwarded domain",
-    expected: ["forwarder_down a|b|c"],
-    seed: arctic("names forward corp.example --to 10.71.3.10"),
-    heal: arctic("names delete corp.example --yes"),
+    name: "no server answers for two forwarded domains",
+    expected: ["forwarder_down a|b|c", "forwarder_down a|b|c"],
+    seed: arctic("names forward corp.example --to 10.71.3.10", "names forward lab.example --to 10.71.3.11"),
+    heal: arctic("names delete corp.example --yes", "names delete lab.example --yes"),
+    outputs: { status: /^(?=[\s\S]*queries for corp\.example)(?=[\s\S]*queries for lab\.example)/ },
   },
   takenDnsPort(),
   resolverFault(

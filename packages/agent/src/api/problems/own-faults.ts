@@ -97,7 +97,10 @@ function minutes(skewMs: number): string {
   return `${skewMs < 0 ? "-" : "+"}${Math.round(Math.abs(skewMs) / 60_000)} min`;
 }
 
-/** Returns the data plane's faults. Faults with the same code, peer and remedies are merged, because a hub may have hundreds. */
+/**
+ * Returns the data plane's faults. Faults with the same code, subject and remedies are merged, because a hub may have
+ * hundreds.
+ */
 export function dataplaneFaults(peer: LocalPeer): Fault[] {
   const { status, faults } = peer.dataplane;
   // If the host never had a data plane, its record already says so, and no fault is needed.
@@ -107,7 +110,7 @@ export function dataplaneFaults(peer: LocalPeer): Fault[] {
   // A closed port does no harm while this host's own dials succeed.
   const isCut = current.some(({ code }) => code === "no_link" || code === "no_tunnel");
   const groups = Map.groupBy(current, ({ code, facts = {}, peer_id }) =>
-    JSON.stringify([code, peer_id, faultAdvice({ code, facts }).remedies]),
+    JSON.stringify([code, peer_id, facts.domain, facts.server, faultAdvice({ code, facts }).remedies]),
   );
   const merged = [...groups.values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
