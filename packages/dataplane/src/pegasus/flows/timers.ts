@@ -81,6 +81,8 @@ export const reverseDialLongestMs = 30_000;
 export const reverseOfferLongestMs = 1000;
 /** An unused reverse link that lasts this long is in reserve. A peer that declines a link closes it at once. */
 export const reverseReserveMs = 4000;
+/** A peer that only reverse links have reached is not dialled until a link has been missing for this long. */
+export const reverseAwaitedMs = 5000;
 /** A peer that has closed its idle links gets no reverse links for this long, because it has shown that it can dial. */
 export const reverseRestMs = 60 * 60_000;
 

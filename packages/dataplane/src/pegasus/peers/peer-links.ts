@@ -51,7 +51,7 @@ export interface PeerLinksOptions {
   readonly memory: MemoryBudget;
   /** Whether the links stay open while they are idle. */
   readonly isKept?: boolean;
-  /** Whether a former worker could not dial the peer. Its offers then get their longest interval before a dial. */
+  /** Whether a former worker could not dial the peer. */
   readonly isReverseOnly?: boolean;
   /** Called when the peer's data plane is being replaced and asks for a new session. */
   readonly onGoaway?: () => void;
@@ -389,7 +389,7 @@ export class PeerLinks {
     for (const [at, uplink] of this.#uplinkBySlot.slice(0, this.#hasJoined ? undefined : 1).entries())
       if (uplink !== undefined && !this.#isClosed && this.#slots[at]?.state === "unused") {
         const awaitsOffer = this.#options.isReverseOnly === true && this.#address === undefined && this.reserve.isEmpty;
-        if (awaitsOffer) this.#sleepFor(at, TIMERS.reverseDialLongestMs);
+        if (awaitsOffer) this.#sleepFor(at, TIMERS.reverseAwaitedMs);
         else this.#dial(at);
       }
   }

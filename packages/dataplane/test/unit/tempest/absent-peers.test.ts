@@ -101,21 +101,20 @@ function dialsWhileWaiting(count: number, isBudgeted: boolean): number {
   return (dialled.length - before) / seconds;
 }
 
-test("a peer that a former worker could not dial is dialled only for a client, or if it offers no link", () => {
+test("a peer that a former worker could not dial is dialled only if it offers no link", () => {
   const time = new Time();
   const { network, dialled } = networkWith(time, { error: "no answer" });
   const links = new LinksByPeer({ network, worker: 0, memory: new MemoryBudget() });
   links.apply(new Map(peersOf(200).map((peer) => [peer.peerId, peer])));
   const written: string[] = [];
-  for (const fingerprint of ["1", "2", "3"]) links.expectOffers(fingerprint);
+  for (const fingerprint of ["1", "2"]) links.expectOffers(fingerprint);
   const open = () => ({ write: () => written.push("preface"), close: () => {} });
   links.offer({ kind: "reverse", fingerprint: "1", open } as unknown as AuthenticatedSocket);
   links.linksTo("2");
-  links.linksTo("3")?.whenUp(5000, () => {});
-  time.run(29_000);
-  expect([written, new Set(dialled)]).toEqual([["preface"], new Set([3])]);
-  time.run(2000);
-  expect(new Set(dialled)).toEqual(new Set([2, 3]));
+  time.run(3000);
+  expect([written, dialled]).toEqual([["preface"], []]);
+  time.run(3000);
+  expect(new Set(dialled)).toEqual(new Set([2]));
 });
 
 test("the tunnel's wait for links keeps to the budget if the peers are many, and a client's does not", () => {
