@@ -52,8 +52,9 @@ export type LinkAlert = { readonly fingerprint: string } & (
        * - `path_doubted`: a client waits in vain, or the parent asks for a check.
        * - `worker_died`: a retired worker has died with open connections to the peer.
        * - `reverse_only`: a retiring worker has only reverse links to the peer, because its dials did not reach it.
+       * - `peer_dials`: the peer has dialled a retiring worker directly, so it will dial the successors, too.
        */
-      readonly cause: "link_failed" | "link_wanted" | "path_doubted" | "worker_died" | "reverse_only";
+      readonly cause: "link_failed" | "link_wanted" | "path_doubted" | "worker_died" | "reverse_only" | "peer_dials";
     }
   /** This worker of the peer has opened a session, so its earlier sessions may be dead. */
   | { readonly cause: "session_opened"; readonly worker: number }

@@ -231,6 +231,9 @@ export class PeerNetwork {
       case "reverse_only":
         this.#links.expectOffers(fingerprint);
         return;
+      case "peer_dials":
+        for (const dialer of this.#dialersTo(fingerprint)) dialer.expectDial();
+        return;
       case "session_opened":
         this.#served.endOrphans(fingerprint, alert.worker);
         // A session that is alive may need a reverse link to show that in time.
@@ -258,6 +261,7 @@ export class PeerNetwork {
     // Close the carriers, because the next data plane of this host needs their ports.
     this.#packetCarriers?.close();
     for (const fingerprint of this.#links.reverseOnly) this.#options.onAlert?.({ fingerprint, cause: "reverse_only" });
+    for (const fingerprint of this.#served.directDiallers) this.#alert({ fingerprint, cause: "peer_dials" });
     this.#links.retire();
     this.#relayLinks.retire();
     this.#served.retire();

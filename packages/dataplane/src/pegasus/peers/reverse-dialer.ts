@@ -85,6 +85,14 @@ export class ReverseDialer {
     if (this.#cancelDial === undefined) this.#retryIn(TIMERS.reverseDialFirstMs);
   }
 
+  /** Gives the peer time to dial by itself. A dial to a peer behind NAT would repeat its SYN for many seconds. */
+  expectDial(): void {
+    if (this.#options.uplink !== undefined) return;
+    this.#cancelDial?.();
+    this.#cancelDial = undefined;
+    this.#retryIn(TIMERS.reverseDialLongestMs);
+  }
+
   /** Ends a rest, because a worker of the peer may lack a link. */
   wake(): void {
     const isSlow = this.#isResting || this.#unserved?.size === 0;

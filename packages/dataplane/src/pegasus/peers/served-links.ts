@@ -84,6 +84,11 @@ export class ServedLinks {
     return [...this.#links].filter((link) => this.#sessionByLink.has(link));
   }
 
+  /** The certificates of the peers that have dialled a link directly. */
+  get directDiallers(): Set<string> {
+    return new Set([...this.#links].flatMap((link) => (this.#directLinks.has(link) && link.fingerprint) || []));
+  }
+
   /** Whether a peer can still open a client's flow here. */
   get isServing(): boolean {
     return [...this.#sessionsByKey].some(([key, { hasLink }]) => hasLink && !isWithRelay(key));

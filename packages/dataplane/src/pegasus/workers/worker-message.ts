@@ -75,7 +75,7 @@ const exitReportSchema = z.object({
 const alertSchema = z.discriminatedUnion("cause", [
   z.object({
     fingerprint: text,
-    cause: z.enum(["link_failed", "link_wanted", "path_doubted", "worker_died", "reverse_only"]),
+    cause: z.enum(["link_failed", "link_wanted", "path_doubted", "worker_died", "reverse_only", "peer_dials"]),
   }),
   z.object({ fingerprint: text, cause: z.literal("session_opened"), worker: count }),
   z.object({

@@ -117,6 +117,21 @@ test("a peer that a former worker could not dial is dialled only if it offers no
   expect(new Set(dialled)).toEqual(new Set([2]));
 });
 
+test("a peer that has dialled a former worker gets a reverse link only if it stays away, or loses a link", () => {
+  const time = new Time();
+  const { network, dialled } = networkWith(time, { error: "no answer" });
+  const options = { network, isDialledBy: () => false, serve: () => {} };
+  const dialers = peersOf(2).map((peer) => new ReverseDialer(peer, options));
+  for (const dialer of dialers) dialer.expectDial();
+  time.run(10_000);
+  expect(dialled).toEqual([]);
+  dialers[1]?.lost();
+  time.run(1000);
+  expect(new Set(dialled)).toEqual(new Set([2]));
+  time.run(20_000);
+  expect(new Set(dialled)).toEqual(new Set([1, 2]));
+});
+
 test("the tunnel's wait for links keeps to the budget if the peers are many, and a client's does not", () => {
   expect(dialsWhileWaiting(200, true)).toBeLessThanOrEqual(RETRIES_PER_SECOND + 0.1);
   expect(dialsWhileWaiting(200, true)).toBeGreaterThan(RETRIES_PER_SECOND - 1);
