@@ -107,6 +107,11 @@ export class Mux {
     return this.#flowsById.size;
   }
 
+  /** Whether a flow is open, or a client's RESET is unanswered. The other side may leave without answering other RESETs. */
+  get needsLink(): boolean {
+    return this.#flowsById.values().some(({ isReset, request }) => !isReset || !("type" in request));
+  }
+
   /** The memory of the bytes that wait to be sent. */
   get queuedBytes(): number {
     return this.#queuedBytes;

@@ -264,7 +264,12 @@ export class PeerLinks {
       this.#sendPreface(at, reserve);
       return;
     }
-    const { network, viaRelays } = this.#options;
+    const { network, viaRelays, isReverseOnly } = this.#options;
+    // The peer's offers have made the session, so they also bring its further links.
+    if (at > 0 && isReverseOnly === true && this.hasOnlyReverse) {
+      this.#sleepFor(at, TIMERS.reverseAwaitedMs);
+      return;
+    }
     const peer = withAddressFirst(this.#peer, this.#address);
     // The first channel may dial from any uplink. The host's routes may offer another path.
     const uplinks = [...new Set([...this.#uplinks.slice(0, at === 0 ? undefined : 1), ROUTED])];

@@ -147,7 +147,7 @@ export class ServedLinks {
 
   /** Whether the peer has open flows here, even if their links are lost. */
   hasFlowsOf(fingerprint: string): boolean {
-    return [...this.#sessionsByKey].some(([key, { mux }]) => key.startsWith(`${fingerprint} `) && mux.flowCount > 0);
+    return [...this.#sessionsByKey].some(([key, { mux }]) => key.startsWith(`${fingerprint} `) && mux.needsLink);
   }
 
   stateOf(fingerprint: string): ServedState {

@@ -42,6 +42,16 @@ describe("a mux", () => {
     expect([dialler.queuedBytes, dialled.queuedBytes]).toEqual([0, 0]);
   });
 
+  test("needs its link for a client's unanswered RESET, but not for that of a tunnel's packets", () => {
+    const { dialler } = createPair();
+    const packets = dialler.open({ type: "packets" });
+    expect(dialler.needsLink).toBe(true);
+    packets.reset("cancelled");
+    expect([dialler.flowCount, dialler.needsLink]).toEqual([1, false]);
+    dialler.open(request).reset("cancelled");
+    expect(dialler.needsLink).toBe(true);
+  });
+
   test("sends data after the OPEN without waiting for the ACCEPT", () => {
     const { dialler, run, writes } = createPair();
     const before = writes.length;
