@@ -226,4 +226,17 @@ describeInBrowser("the dashboard's forms", () => {
     await page.getByLabel("Search the changes").fill("newnet");
     await see("created network oldnet");
   });
+
+  it("shows the rest of a long matrix on request", async () => {
+    const { peer_id } = office.cluster.at(0).made;
+    const shops = Array.from({ length: 45 }, (_, at) => ({
+      type: "network" as const,
+      name: `shop-${at}`,
+      value: { cidr: `10.9.${at}.0/24`, peer_ids: [peer_id] },
+    }));
+    await client.applyChanges(shops);
+    await open("#/access");
+    await page.getByRole("button", { name: /more rows/ }).click();
+    await expect.poll(() => page.getByRole("rowheader", { name: /^shop-/ }).count()).toBe(45);
+  });
 });

@@ -13,6 +13,8 @@ type Filter = Readonly<Record<"from" | "to", string>>;
 
 /** With more columns than this, each cell shows only a mark. */
 const DENSE_ABOVE = 8;
+/** Each cell is a button, so all rows of a large matrix would delay the page. */
+const FIRST_ROWS = 40;
 
 export function WhoReachesWhom({ state }: { readonly state: State }) {
   const [filter, setFilter] = useState<Filter>({ from: "", to: "" });
@@ -105,6 +107,8 @@ function Grid({ matrix, chosen, choose }: GridProps) {
   );
   const cellByKey = useMemo(() => new Map(cells.map((cell) => [`${cell.from} ${cell.to}`, cell])), [cells]);
   const isDense = columns.length > DENSE_ABOVE;
+  const [showsAll, setShowsAll] = useState(false);
+  const shown = showsAll ? rows : rows.slice(0, FIRST_ROWS);
   // Rules also apply between the devices of one group.
   const isBlank = ({ name, device_count }: Party, to: string): boolean =>
     name === to && device_count < 2 && !cellByKey.has(`${name} ${to}`);
@@ -149,7 +153,7 @@ function Grid({ matrix, chosen, choose }: GridProps) {
           </tr>
         </thead>
         <tbody>
-          {rows.map((row) => (
+          {shown.map((row) => (
             <tr key={row.name}>
               <th scope="row" class={row.name === chosen?.from ? "chosen" : undefined}>
                 {row.name}
@@ -160,6 +164,11 @@ function Grid({ matrix, chosen, choose }: GridProps) {
           ))}
         </tbody>
       </table>
+      {shown.length < rows.length && (
+        <button type="button" onClick={() => setShowsAll(true)}>
+          {`Show ${countText(rows.length - shown.length, "more row")}`}
+        </button>
+      )}
     </div>
   );
 }

@@ -108,16 +108,20 @@ export function gatewayStatuses<T, Details extends object>(
   });
 }
 
+const UNREACHABLE = "unreachable from the answering peer";
+
 function reasonOf(reply: Exclude<GatewayReply<unknown>, { state: "answered" }>): string {
   switch (reply.state) {
     case "down":
-      if (reply.peer.is_unknown === true) return "unreachable from the answering peer";
+      if (reply.peer.is_unknown === true) return UNREACHABLE;
       return reply.peer.is_agent_down === true ? "its agent is down" : "it is down";
     case "no_dataplane":
       return "it has no data plane, so it carries no traffic";
     case "no_answer":
       return "it has not answered in time";
     case "failed":
+      // The refusal names the gateway, so each gateway would get a note of its own.
+      if ("code" in reply.error && reply.error.code === "PEER_UNREACHABLE") return UNREACHABLE;
       return reply.error.message.replace(/\.$/, "");
   }
 }
