@@ -64,9 +64,7 @@ const firstNamesByPolicy = new WeakMap<Policy, ReadonlyMap<string, string>>();
 
 /** Returns the entity tag of a named item. A rule keeps its tag if one of its networks is renamed. */
 export function etagFor(policy: Policy, named: Named): string {
-  // The expiry of a suspended device is in its suspension.
-  const suspension = "public_key" in named ? policy.suspensions.get(String(named.public_key)) : undefined;
-  const value = { ...signedPartOf(named), ...(suspension?.expires_at && { suspension: suspension.expires_at }) };
+  const value = signedPartOf(named);
   const names = firstNamesByPolicy.get(policy) ?? firstNames(policy.networks);
   firstNamesByPolicy.set(policy, names);
   return etagOf(canonicalJson(jsonFromBody("from" in value ? withNames(value as Rule, names) : value)));

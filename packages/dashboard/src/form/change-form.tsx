@@ -57,7 +57,10 @@ export function ChangeForm<Item extends { readonly etag?: string | undefined }, 
   const sections = props.sections(item, typed);
   const fields = sections.flatMap((section) => section.fields);
   const form = typedForm(fields, typed);
-  const hasConflict = !isSaving && seen !== undefined && props.item?.etag !== seen.etag;
+  const fieldsOf = (version: Item): FieldSpec[] => props.sections(version, {}).flatMap((section) => section.fields);
+  // An entity tag covers one record, and a form may show more, such as the expiry in a device's suspension.
+  const versionOf = (one: Item | undefined) => one && `${one.etag} ${typedForm(fieldsOf(one), {}).key}`;
+  const hasConflict = !isSaving && seen !== undefined && versionOf(props.item) !== versionOf(seen);
   const isReviewing = request?.key === form.key && !hasConflict && !isSaving;
   const review = useReading(["review", request], () => props.review(form, item), { isEnabled: isReviewing });
   const [savedRequest, setSavedRequest] = useState<typeof request>();
@@ -85,7 +88,6 @@ export function ChangeForm<Item extends { readonly etag?: string | undefined }, 
     setSeen(seen ?? item);
     setTyped((before) => ({ ...before, [label]: value }));
   };
-  const fieldsOf = (version: Item): FieldSpec[] => props.sections(version, {}).flatMap((section) => section.fields);
   const isWaiting = isSaving || (isReviewing && draft === undefined && refusal === undefined);
   return (
     <form onSubmit={submit}>
