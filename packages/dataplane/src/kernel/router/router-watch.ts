@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { type Fault, fault } from "@arctic/core/faults";
 import { messageOf } from "@arctic/core/internal/base";
-import { type Cidr, formatAddress, formatCidr } from "../../base/addresses/cidr.ts";
+import { type Cidr, formatAddress, formatCidr, type IpAddress } from "../../base/addresses/cidr.ts";
 import { readArpTable } from "../../base/linux/arp-table.ts";
 import { LastFailure, type Log } from "../../base/linux/log.ts";
 import type { DeleteFlows } from "../../base/linux/netlink/conntrack.ts";
@@ -32,6 +32,8 @@ export class RouterWatch {
   #rounds: AbortController | undefined;
   /** When this host last got another address beside the router. */
   #movedAtMs = -Infinity;
+  /** Its address before that. The kernel still tracks connections from there, and they are no other machine's. */
+  #formerAddresses: readonly IpAddress[] = [];
   /** The ranges that need no more probes, because a machine has answered or a connection has worked. */
   #proven = new Set<string>();
   /** The ranges that the last round has not confirmed. */
@@ -61,6 +63,7 @@ export class RouterWatch {
     if (this.#questions && questions && this.#questions.router.via.value !== questions.router.via.value) {
       this.#proven.clear();
       this.#movedAtMs = performance.now();
+      this.#formerAddresses = [this.#questions.router.via];
     }
     this.#questions = questions;
     this.#rounds = new AbortController();
@@ -126,8 +129,11 @@ export class RouterWatch {
     // A route is reported only after two rounds. The traffic is read first, so that a new route is not taken for the PCs'.
     const suspects = [...distant, ...clients, ...destinations.filter((one) => this.#doubted.has(formatCidr(one)))];
     const provable = suspects.filter((one) => !this.#everRouted.has(formatCidr(one)));
+    const own = [...questions.own, ...this.#formerAddresses];
     const used =
-      provable.length > 0 ? await provenByTraffic(questions, provable, this.#options.deleteFlows) : undefined;
+      provable.length > 0
+        ? await provenByTraffic({ ...questions, own }, provable, this.#options.deleteFlows)
+        : undefined;
     const mac = readArpTable().find(({ address, link }) => address === router.address && link === router.link)?.mac;
     if (mac === undefined) return false;
     const { isRouterVisible, confirmed } = await askRouter(router, mac, { distant, destinations }, signal);
