@@ -15,6 +15,8 @@ import type { BrowserContext, Page } from "playwright-core";
 const MAX_DELAY_MS = 600;
 /** The link history is sampled, and then polled. This only ends the wait for a page that stays stale. */
 const PATIENCE_MS = 45_000;
+/** A dozen tabs load slowly on a busy machine. */
+const LOAD_LIMIT_MS = 120_000;
 /** Each outage must last long enough for the link history to sample it. */
 const OUTAGE_MS = 6_000;
 
@@ -120,6 +122,7 @@ export async function findStalePages({ seed, rounds }: History): Promise<string[
     const paths = await furnish(scene);
     const [slow, quick] = await Promise.all([0, 1].map(() => browser.newContext({ ignoreHTTPSErrors: true })));
     if (slow === undefined || quick === undefined) throw new Error("a browser context is missing");
+    for (const context of [slow, quick]) context.setDefaultTimeout(LOAD_LIMIT_MS);
     const reference = await signIn(quick, office);
     const { origin } = new URL((await signIn(slow, office)).url());
     await slow.pages()[0]?.close();
@@ -183,10 +186,13 @@ async function differencesOf(tab: Page, reference: Page, deadline: number, clien
     // Two empty histories would be equal, too.
     const [latest] = hash === "#/history" ? entriesOf((await client.getHistory({ limit: 1_000 })).changes) : [];
     let [kept, fresh] = [[""], [""]];
+    // The attempts count from the fresh page's last change, because it may still be loading.
     for (let attempt = 0; attempt < 12; attempt += 1) {
+      const before = fresh.join();
       await sleep(250);
       [kept, fresh] = await Promise.all([linesOf(tab), linesOf(reference)]);
       if (kept.join() === fresh.join() && (latest === undefined || kept.join().includes(latest.id))) return [];
+      if (fresh.join() !== before) attempt = 0;
     }
     if (Date.now() < deadline) continue;
     const only = (lines: string[], others: string[]) =>
