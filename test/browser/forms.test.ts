@@ -239,4 +239,13 @@ describeInBrowser("the dashboard's forms", () => {
     await page.getByRole("button", { name: /more rows/ }).click();
     await expect.poll(() => page.getByRole("rowheader", { name: /^shop-/ }).count()).toBe(45);
   });
+
+  it("lists all networks of a shortened warning on request", async () => {
+    const routes = [1, 3, 5, 7, 9, 11].map((last) => `198.51.100.${last}/32`);
+    await office.founder.ok(`devices update laptop-8 --routes ${routes.join(",")}`);
+    await open("#/devices/show/laptop-8");
+    await see("198.51.100.7/32 and 2 more, which no rule allows");
+    await page.getByText("198.51.100.1/32 and 5 more").click();
+    await see(routes.join(", "));
+  });
 });

@@ -9,7 +9,7 @@ import { formatCidr } from "@arctic/core/cidr";
 import { shortHashOf } from "../base/sha256.ts";
 import { hostPortText } from "../records/host-port.ts";
 import { type FreshFile, hostOf, isPrivateHost } from "./fresh-file.ts";
-import { cidrsFrom, cidrsText, intersect, publicPartOf, subtract, yieldsTo } from "./routes.ts";
+import { cidrsFrom, cidrsText, firstOf, intersect, publicPartOf, subtract, yieldsTo } from "./routes.ts";
 
 /**
  * Returns the reasons why the issued file is outdated, if there are any.
@@ -76,18 +76,23 @@ function routeReasons(issued: IssuedFile, fresh: FreshFile): FileFinding[] {
 
   const reasons: FileFinding[] = [];
   const missing = cidrsText(intersect(subtract(fresh.routes, routes), fresh.connected));
-  if (missing !== "") reasons.push(reason("routes_missing", { routes: missing }, `it has no route to ${missing}`));
+  if (missing !== "")
+    reasons.push(reason("routes_missing", { routes: missing }, `it has no route to ${firstOf(missing)}`));
   // A surplus private summary route is harmless, unless an operator has chosen the routes.
   const spare = subtract(routes, fresh.routes);
   const surplus = cidrsText(fresh.areRoutesDerived ? publicPartOf(spare) : spare);
   if (surplus !== "")
-    reasons.push(reason("routes_surplus", { routes: surplus }, `it still sends ${surplus} into the tunnel`));
+    reasons.push(reason("routes_surplus", { routes: surplus }, `it still sends ${firstOf(surplus)} into the tunnel`));
   const hidden = cidrsText(
     fresh.networks.filter((network) => yieldsTo(fresh.routes, network) && !yieldsTo(routes, network)),
   );
   if (hidden !== "")
     reasons.push(
-      reason("routes_too_narrow", { networks: hidden }, `it cuts a device inside ${hidden} off from its neighbours`),
+      reason(
+        "routes_too_narrow",
+        { networks: hidden },
+        `it cuts a device inside ${firstOf(hidden)} off from its neighbours`,
+      ),
     );
   return reasons;
 }

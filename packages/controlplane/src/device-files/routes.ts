@@ -97,9 +97,14 @@ export function cidrsFrom(texts: readonly string[]): Cidr[] {
 
 const MAX_LISTED = 4;
 
-/** Formats the first few networks for a message. */
+/** Formats all networks for a finding's facts. */
 export function cidrsText(networks: readonly Cidr[]): string {
-  const all = outermost(networks).map(formatCidr);
+  return outermost(networks).map(formatCidr).join(", ");
+}
+
+/** Shortens a list from {@link cidrsText} for a message. */
+export function firstOf(list: string): string {
+  const all = list.split(", ");
   return all.slice(0, MAX_LISTED).join(", ") + (all.length > MAX_LISTED ? ` and ${all.length - MAX_LISTED} more` : "");
 }
 

@@ -18,7 +18,7 @@ import {
   hostRoutes,
   isPrivateHost,
 } from "./fresh-file.ts";
-import { cidrsFrom, cidrsText, isPublic, publicPartOf, subtract, yieldsTo } from "./routes.ts";
+import { cidrsFrom, cidrsText, firstOf, isPublic, publicPartOf, subtract, yieldsTo } from "./routes.ts";
 
 /** Whether the gateways carry a connection that the rules allow. */
 export type IsCarried = (traffic: Traffic) => boolean;
@@ -117,7 +117,7 @@ function routeWarnings({
       warning(
         "endpoint_in_network",
         { endpoint, networks: hidden },
-        `the endpoint ${endpoint} is in or next to ${hidden}, so no wider route is possible. A device in that network cannot reach local hosts while the tunnel is up.`,
+        `the endpoint ${endpoint} is in or next to ${firstOf(hidden)}, so no wider route is possible. A device in that network cannot reach local hosts while the tunnel is up.`,
       ),
     );
   // A full tunnel also captures the cluster's public networks, which is intended.
@@ -129,7 +129,7 @@ function routeWarnings({
       warning(
         "routes_not_allowed",
         { routes: lost },
-        `the routes include the public addresses ${lost}, which no rule allows, so the device cannot reach them. Allow them, or choose other routes with --routes.`,
+        `the routes include the public addresses ${firstOf(lost)}, which no rule allows, so the device cannot reach them. Allow them, or choose other routes with --routes.`,
       ),
     );
   return warnings;

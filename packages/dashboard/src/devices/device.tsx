@@ -91,6 +91,9 @@ function DeviceDetails({ state, device }: { readonly state: State; readonly devi
         )}
         {device.problem !== undefined && <p class="reason">{device.problem}</p>}
         <Faults lines={faults.map(({ message }) => message)} />
+        {faults.map(({ code, facts }) => (
+          <Networks key={code} list={facts.routes ?? facts.networks} />
+        ))}
         <Refusal error={refusal ?? states.refusal} />
       </Card>
       <div class="actions">
@@ -140,4 +143,15 @@ function delayNotes({ peers }: State, { peer_id }: Device): string[] {
   return peers
     .filter(({ id, is_down }) => id === peer_id && is_down)
     .map(({ name }) => `The gateway ${name} is down, and locks the key out only when it receives this change.`);
+}
+
+/** A finding's message names only its first networks. */
+function Networks({ list = "" }: { readonly list: string | undefined }) {
+  const [first, ...others] = list.split(", ");
+  return others.length === 0 ? null : (
+    <details>
+      <summary>{`${first} and ${others.length} more`}</summary>
+      {list}
+    </details>
+  );
 }
