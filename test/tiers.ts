@@ -19,6 +19,8 @@ export interface Project {
 const SIMULATED_LINES = "packages/dataplane/test/unit/pegasus/lines/*.test.ts";
 /** This test keeps a core busy with 70 nodes in one process, so it must not run beside the tests that wait. */
 const MANY_NODES = "packages/host/test/integration/presence.test.ts";
+/** A dozen tabs and two agents keep every core busy. Beside three clusters, this search takes several times as long. */
+const MANY_TABS = "test/browser/stale-pages.test.ts";
 const SYSTEM_TESTS = ["test/system/**/*.test.ts", "packages/*/test/system/**/*.test.ts"];
 
 /** The CLI's tests that start from a cluster of several hosts. */
@@ -49,7 +51,13 @@ export const PROJECTS: readonly Project[] = [
     workload: "waiting",
     include: ["test/contracts/**/*.test.ts", "packages/*/test/contract/**/*.test.ts"],
   },
-  { name: "examples", workload: "waiting", include: ["examples/**/*.test.ts", "test/browser/**/*.test.ts"] },
+  { name: "pages", workload: "computing", include: [MANY_TABS] },
+  {
+    name: "examples",
+    workload: "waiting",
+    include: ["examples/**/*.test.ts", "test/browser/**/*.test.ts"],
+    exclude: [MANY_TABS],
+  },
   {
     name: "integration",
     workload: "waiting",
@@ -83,7 +91,8 @@ export const SYSTEM_TIER: readonly string[] = [
   "examples/monitoring/*.test.ts",
   "examples/{react,registry}/*.test.ts",
   "test/browser/{devices,input,own-changes,tabs,team-tabs,traffic}.test.ts",
-  "test/browser/{company,forms,link-history,names,people,stale-pages}.test.ts",
+  "test/browser/{company,forms,link-history,names,people}.test.ts",
+  MANY_TABS,
   "packages/agent/test/integration/{clock-skew,faults,kills,process,restore}.test.ts",
   "packages/agent/test/integration/trust/{authority,change-sets,conflicts,gateways,peer-removal,stolen-key}.test.ts",
   "packages/agent/test/integration/api/{history,relay}.test.ts",
@@ -109,7 +118,8 @@ export const SYSTEM_TIER: readonly string[] = [
 export const SLOW_FILES: readonly string[] = [
   "packages/agent/test/integration/sign-in/gateway.test.ts",
   "packages/team/test/integration/team.test.ts",
-  "test/browser/{dashboard,stale-pages}.test.ts",
+  "test/browser/dashboard.test.ts",
+  MANY_TABS,
   "test/revocation/revocation.test.ts",
   "test/system/{quickstart,gateway/gateway,failures/failures,reports/{reports,advice},networks/networks}.test.ts",
   "test/system/manual/{manual,beside-routers,through-branch,headquarters,active-directory}.test.ts",

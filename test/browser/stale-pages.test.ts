@@ -5,5 +5,5 @@ import { drawHistory, findStalePages } from "./stale-pages.ts";
 describeInBrowser("pages that stay open through changes and an outage", () => {
   it("show what a fresh load shows", async () => {
     expect(await findStalePages(drawHistory(1))).toEqual([]);
-  }, 600_000);
+  });
 });

@@ -186,13 +186,14 @@ async function differencesOf(tab: Page, reference: Page, deadline: number, clien
     // Two empty histories would be equal, too.
     const [latest] = hash === "#/history" ? entriesOf((await client.getHistory({ limit: 1_000 })).changes) : [];
     let [kept, fresh] = [[""], [""]];
+    const loadedBy = Date.now() + LOAD_LIMIT_MS;
     // The attempts count from the fresh page's last change, because it may still be loading.
     for (let attempt = 0; attempt < 12; attempt += 1) {
       const before = fresh.join();
       await sleep(250);
       [kept, fresh] = await Promise.all([linesOf(tab), linesOf(reference)]);
       if (kept.join() === fresh.join() && (latest === undefined || kept.join().includes(latest.id))) return [];
-      if (fresh.join() !== before) attempt = 0;
+      if (fresh.join() !== before && Date.now() < loadedBy) attempt = 0;
     }
     if (Date.now() < deadline) continue;
     const only = (lines: string[], others: string[]) =>
