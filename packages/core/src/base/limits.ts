@@ -153,8 +153,9 @@ export const pingTimeoutMs = 500;
 export const pingTries = 4;
 /** A slow peer's timeout is four times the duration of its last answer. That duration is capped at this value. */
 export const slowestAnswerMs = 1.5 * SECOND_MS;
-/** How many members must suspect a peer before it counts as dead. */
+/** How many members must suspect a peer before it counts as dead, and the time after which fewer suffice. */
 export const suspicionThreshold = 3;
+export const refutedWithinMs = 20 * SECOND_MS;
 export const connectivityPeers = 64;
 /** A connectivity record with a summary has room for this many members without a link, and for this many entries. */
 export const summaryPeers = 600;

@@ -66,7 +66,8 @@ export interface ReachabilityEvents {
 
 /**
  * Collects members' reports of which peers they reach, like SWIM's suspicion mechanism. A peer counts as dead if three
- * members suspect it and no member has reported an answer since. A direct link to the peer overrides all reports.
+ * members suspect it and no member has reported an answer since. Fewer suffice after a while, because its other
+ * neighbours may have failed with it. A direct link to the peer overrides all reports.
  * Reports are not stored, and never cause data to be deleted.
  *
  * A **leaf**, such as a branch behind NAT, learns about the other leaves only from its **hubs**. So a peer tells its linked
@@ -349,12 +350,23 @@ export class ReachabilityReports {
     if (this.#suspectorsByPeer.delete(peer)) this.#updateVerdict(peer);
   }
 
+  /** Lets a suspicion stand without support, if a link has been open for long enough to bring a refutation. */
+  #suspicionLasted(peer: PeerId): void {
+    const { links, now } = this.#state;
+    const hasListened = links.inUse().some(({ openedAt }) => now.monotonic >= openedAt + LIMITS.refutedWithinMs);
+    if (this.#state.isMember(peer)) this.#updateVerdict(peer, hasListened);
+  }
+
   /** Decides whether a peer is dead. */
-  #updateVerdict(peer: PeerId): void {
-    const { deadPeers, links } = this.#state;
+  #updateVerdict(peer: PeerId, isUnrefuted = this.#state.deadPeers.has(peer)): void {
+    const { deadPeers, links, timers } = this.#state;
     const suspicion = this.#suspicionOf(peer);
     const enough = Math.min(LIMITS.suspicionThreshold, Math.max(1, this.#state.members().length - 1));
-    const isDead = suspicion >= enough && links.to(peer) === undefined;
+    const isSuspect = suspicion > 0 && links.to(peer) === undefined;
+    const isDead = isSuspect && (suspicion >= enough || (isUnrefuted && this.about(peer).reachedBy === 0));
+    const timer = `suspect ${peer}`;
+    if (!isSuspect || isDead) timers.cancel(timer);
+    else timers.setSooner(timer, LIMITS.refutedWithinMs, () => this.#suspicionLasted(peer));
     if (isDead === deadPeers.has(peer)) return;
     if (isDead) deadPeers.add(peer);
     else deadPeers.delete(peer);
