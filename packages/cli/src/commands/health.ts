@@ -39,7 +39,7 @@ interface Answer {
 export default class Health extends ClusterCommand {
   static override summary = "Check whether agents are running, or with --readyz whether they are ready.";
   static override description =
-    "Asks all agents of the current cluster, or the one at --url. An agent only has to answer at one of its endpoints. A member that this host cannot dial is asked through the others, which needs a credential. Without a configuration, root asks through this host's agent. It waits 1.4 s for each connection, or as long as --timeout says. Exit codes: 0 all are healthy, " +
+    "Asks all agents of the current cluster, or the one at --url. An agent only has to answer at one of its endpoints. A peer that this host cannot dial is asked through the others, which needs a credential. Without a configuration, root asks through this host's agent. It waits 1.4 s for each connection, or as long as --timeout says. Exit codes: 0 all are healthy, " +
     "1 one is not ready, 4 none answered, 6 some did not answer.";
   static override examples = ["arctic health --url https://10.0.0.1:8080", "arctic health --readyz --all-contexts"];
   static override flags = {

@@ -58,13 +58,13 @@ export default class Init extends ClusterCommand {
     }),
     force: Flags.boolean({
       summary:
-        "Replace the cluster of a host that is its only member, and lose its networks, devices and rules. For a lost secret, use arctic license operator-key instead.",
+        "Replace the cluster of a host that is its only peer, and lose its networks, devices and rules. For a lost secret, use arctic license operator-key instead.",
     }),
     relay: Flags.boolean({
       allowNo: true,
       default: true,
       summary:
-        "Let this host relay traffic between members that cannot reach each other, such as branches behind NAT. Default: on.",
+        "Let this host relay traffic between peers that cannot reach each other, such as branches behind NAT. Default: on.",
     }),
     ...siteFlags,
   };

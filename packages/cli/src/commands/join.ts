@@ -54,7 +54,7 @@ export default class Join extends PolicyCommand {
     name: peerNameFlag({ helpValue: "NAME", summary: "Name of the peer. Default: the host name." }),
     via: flagReadBy(hostPortReader(8080))({
       helpValue: "HOST:PORT",
-      summary: "With a shared ticket: the member to ask, instead of those that the ticket names.",
+      summary: "With a shared ticket: the peer to ask, instead of those that the ticket names.",
     }),
     ...siteFlags,
     "dry-run": Flags.boolean({

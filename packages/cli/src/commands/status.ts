@@ -29,7 +29,7 @@ const REPAIR: Column<SiteRow> = {
 export default class Status extends ClusterCommand {
   static override summary = "Show the sites, their paths and their networks, with problems first.";
   static override description =
-    "It asks only one peer, so it is quick even if sites are down. Root can run it on any member, without a configuration. " +
+    "It asks only one peer, so it is quick even if sites are down. Root can run it on any peer, without a configuration. " +
     "Paths are shown as seen from the answering peer. arctic doctor looks deeper into each host.";
   static override examples = ["arctic status", "arctic status --watch", "arctic status --peer lyon --all"];
   static override flags = {

@@ -74,7 +74,7 @@ export function peerFields(peer: Peer, now: number): string {
     ["dashboard", peer.dashboard === false ? "off" : undefined],
     ["path", peer.path === "relayed" ? `relayed by ${peer.relay_id}` : peer.path],
     ["udp", peer.udp_over_tcp === true ? "over TCP, because UDP does not pass between the hosts" : undefined],
-    ["relay", peer.is_relay ? "yes: it relays traffic between members that cannot reach each other" : undefined],
+    ["relay", peer.is_relay ? "yes: it relays traffic between peers that cannot reach each other" : undefined],
     [
       "metered",
       peer.is_metered === true ? "yes: while it is idle, a failure is detected within two minutes" : undefined,

@@ -35,7 +35,7 @@ function sectionsOf(peer: Peer | undefined): Section[] {
       initial: peer?.fixed_addresses.join(", "),
     },
     { label: "Role", initial: peer?.entry?.role, options: Object.entries(ROLES) },
-    { label: "Relay", hint: "For members that cannot reach each other", initial: peer?.is_relay === true },
+    { label: "Relay", hint: "For peers that cannot reach each other", initial: peer?.is_relay === true },
     {
       label: "Operators' requests",
       hint: "Otherwise it answers only other peers",
@@ -59,7 +59,7 @@ function draftOf(form: TypedForm, old: Peer): Draft<unknown> {
     ["description", old.description, form.text("Description"), "Changes its description."],
     ["addresses", old.fixed_addresses, addresses, `It announces ${addresses.join(", ") || "its detected addresses"}.`],
     ["entry", { role: old.entry?.role ?? "none" }, { role }, `Its role becomes ${ROLES[role]}.`],
-    ["is_relay", old.is_relay, isRelay, `It ${isRelay ? "relays" : "stops relaying"} traffic between other members.`],
+    ["is_relay", old.is_relay, isRelay, `It ${isRelay ? "relays" : "stops relaying"} traffic between other peers.`],
     ["api_access", old.api_access, access, `It ${access === "full" ? "accepts" : "refuses"} operators' requests.`],
     [
       "dashboard",

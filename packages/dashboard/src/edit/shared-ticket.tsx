@@ -28,7 +28,7 @@ const SECTION = {
       initial: "7d",
     },
   ],
-  note: "Any member admits these hosts. Add each host's LAN after it has joined.",
+  note: "Any peer admits these hosts. Add each host's LAN after it has joined.",
 };
 
 /** Creates a ticket for several hosts. Its secret is generated in the browser, so the agent never sees it. */

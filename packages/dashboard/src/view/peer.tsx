@@ -42,7 +42,7 @@ export function PeerPage({ state, peer }: { readonly state: State; readonly peer
             ["Answers", peer.api_access === "full" ? "operators and peers" : "only other peers"],
             ["Role", peer.entry && `${peer.entry.role}, since ${timeText(peer.entry.claimed_at)}`],
             ["Dashboard", peer.dashboard === false && "off"],
-            ["Relay", peer.is_relay && "for members that cannot reach each other"],
+            ["Relay", peer.is_relay && "for peers that cannot reach each other"],
             ["Metered", peer.is_metered && "while it is idle, a failure is detected within two minutes"],
             ["Created", peer.created_at && timeText(peer.created_at)],
             ["Id", <code>{peer.id}</code>],

@@ -22,8 +22,8 @@ export default class ClusterUpgrade extends ClusterCommand {
   static override summary = "Upgrade a cluster that was created with version 0.1.";
   static override description =
     "Run it once, after all agents are upgraded. Since version 0.2, operators sign each decision. This command confirms the " +
-    "members, credentials and revocations that the peers know from 0.1. It finds members that the configuration lacks, and sends " +
-    "your secret to each member. Traffic continues meanwhile. If a peer was not reached, run it again.";
+    "peers, credentials and revocations that the agents know from 0.1. It finds peers that the configuration lacks, and sends " +
+    "your secret to each peer. Traffic continues meanwhile. If a peer was not reached, run it again.";
   static override examples = ["arctic cluster upgrade"];
 
   async run(): Promise<void> {

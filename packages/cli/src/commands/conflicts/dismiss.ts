@@ -11,7 +11,7 @@ const LOST_REMOVALS = "lost-removals";
 export default class ConflictsDismiss extends PolicyCommand {
   static override summary = "Accept the version that was kept, and stop reporting the conflict.";
   static override description =
-    "To get the discarded change instead, make that change again. The subject lost-removals opens a restored host that no member answers, with the access in its backup. Run it as root on that host, first with --dry-run, which lists that access.";
+    "To get the discarded change instead, make that change again. The subject lost-removals opens a restored host that no peer answers, with the access in its backup. Run it as root on that host, first with --dry-run, which lists that access.";
   static override examples = ["arctic conflicts dismiss rule:web"];
   static override args = {
     subject: Args.string({

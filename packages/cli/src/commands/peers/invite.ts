@@ -18,7 +18,7 @@ export default class PeersInvite extends PolicyCommand {
     "Run arctic join TICKET on the new host. It must be able to reach the answering peer, or a relay if that peer is behind NAT. The ticket works once, within " +
     "one hour. Keep it secret: the first host that uses it joins the cluster. It has the addresses that this peer " +
     "announces. To change them, use arctic peers update --address.\n\n" +
-    "With --uses or --expires, the command prints a shared ticket, for cloud-init or Ansible. Any member accepts it. " +
+    "With --uses or --expires, the command prints a shared ticket, for cloud-init or Ansible. Any peer accepts it. " +
     "arctic peers list --all shows its remaining uses, and arctic peers delete withdraws it.";
   static override examples = [
     "arctic peers invite",

@@ -57,7 +57,7 @@ export default class PeersReplace extends PolicyCommand {
     peer: Args.string({ required: true, ignoreStdin: true, description: "Name or id of the dead peer." }),
   };
   static override flags = {
-    with: Flags.string({ helpValue: "PEER", summary: "Name or id of the member that takes its place." }),
+    with: Flags.string({ helpValue: "PEER", summary: "Name or id of the peer that takes its place." }),
     "license-key": Flags.string({
       helpValue: "FILE",
       exclusive: ["with"],

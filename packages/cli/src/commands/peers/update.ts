@@ -40,7 +40,7 @@ export default class PeersUpdate extends ClusterCommand {
     })(),
     relay: Flags.boolean({
       allowNo: true,
-      summary: "Let the peer relay traffic between members that cannot reach each other.",
+      summary: "Let the peer relay traffic between other peers that cannot reach each other.",
     }),
   };
 
