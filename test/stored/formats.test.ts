@@ -46,6 +46,13 @@ function travelTo(now: number): void {
   onTestFinished(() => void vi.useRealTimers());
 }
 
+/** A restored agent waits for its peers, which the samples lack. */
+async function endHold(agent: { address(): string }, stateDir: string): Promise<void> {
+  const token = readFileSync(`${stateDir}/recovery.token`, "utf8").trim();
+  const root = createClient({ endpoints: [`http://${agent.address()}`], auth: { type: "recovery", token } });
+  await root.dismissConflict({ subject: "lost-removals", kept: {} as never });
+}
+
 const agentSamples = MIGRATIONS.flatMap(({ to }) => [
   { version: to, form: "database" },
   ...(to === 1 ? [] : [{ version: to, form: "backup" }]),
@@ -60,11 +67,7 @@ it.each(agentSamples)("an agent opens the $form of version $version", async ({ v
   // The sample's other peers had addresses on loopback, and must not be dialled.
   const agent = await startTestAgent(at("roots.json"), { stateDir, allowLoopbackPeers: false });
   onTestFinished(agent.remove);
-  if (form === "backup") {
-    const token = readFileSync(`${stateDir}/recovery.token`, "utf8").trim();
-    const root = createClient({ endpoints: [`http://${agent.address()}`], auth: { type: "recovery", token } });
-    await root.dismissConflict({ subject: "lost-removals", kept: {} as never });
-  }
+  if (form === "backup") await endHold(agent, stateDir);
   const client = clientOf(agent, operator);
   const stranger = agent.stranger();
   const old = { clientId: operator.client_id, clientSecret: operator.client_secret, customerId: customer_id };
@@ -245,6 +248,20 @@ it("an agent opens the state of 0.8, with its own address, rule for a host's id 
   await expect.poll(() => dataplane.plan?.access, { timeout: 60_000 }).toMatchObject({ own_addresses, devices });
 });
 
+it.each(["state", "backup"])("an agent opens the %s of 0.9, with a rule's exception and the history", async (form) => {
+  const { at, json } = open("cluster-0.9");
+  const { now, operator, rules, services, changes } = json("expected.json");
+  travelTo(now);
+  if (form === "backup") restore(at("agent.backup"), at(form));
+  const agent = await startTestAgent(at("roots.json"), { stateDir: at(form), allowLoopbackPeers: false });
+  onTestFinished(agent.remove);
+  if (form === "backup") await endHold(agent, at(form));
+  const client = clientOf(agent, operator);
+  expect(await client.allRules()).toMatchObject(rules);
+  expect(await client.allServices()).toMatchObject(services);
+  expect((await client.getHistory()).changes.slice(-changes.length)).toMatchObject(changes);
+});
+
 it("the CLI reads a shared ticket of version 1", () => {
   const { at, json } = open("shared-ticket-1");
   const ticket = sharedTicketFrom(readFileSync(at("ticket.txt"), "utf8"));
@@ -292,16 +309,19 @@ it("a node opens the store of a fleet of 0.7, and gives its shared values to a h
   await expect.poll(() => newcomer.flags.get("checkout")).toBe(false);
 });
 
-it("a node opens the store of a fleet of 0.8, whose deleted values stay deleted after their deletions have expired", async () => {
-  const { at, json } = open("fleet-0.8");
-  const { now, secret, flags } = json("expected.json");
-  travelTo(now);
-  const node = await openNode({ shared: { flags: z.boolean() }, secret, store: at("seed.db") });
-  onTestFinished(() => node.close());
-  expect(node.flags.list()).toMatchObject(flags);
-  await node.flags.delete(flags[0].id);
-  expect(node.flags.list()).toMatchObject(flags.slice(1));
-});
+it.each(["0.8", "0.9"])(
+  "a node opens the store of a fleet of %s, whose deleted values stay deleted",
+  async (release) => {
+    const { at, json } = open(`fleet-${release}`);
+    const { now, secret, flags } = json("expected.json");
+    travelTo(now);
+    const node = await openNode({ shared: { flags: z.boolean() }, secret, store: at("seed.db") });
+    onTestFinished(() => node.close());
+    expect(node.flags.list()).toMatchObject(flags);
+    await node.flags.delete(flags[0].id);
+    expect(node.flags.list()).toMatchObject(flags.slice(1));
+  },
+);
 
 it("an agent reads the notifications of version 1", () => {
   const { at, json } = open("notifications-1");
@@ -317,13 +337,14 @@ it("the CLI reads a login ticket of version 1, and derives the same secret from 
   expect(clientSecretOf(ticket.secret, expected.key_half)).toBe(expected.client_secret);
 });
 
-it.each([1, 2])("a team opens a store of version %i", async (version) => {
-  const { at, json } = open(`team-${version}`);
-  const { now, items, members } = json("expected.json");
+it.each(["team-1", "team-2", "team-0.9"])("a team opens the store in %s", async (name) => {
+  const { at, json } = open(name);
+  const { now, items, members, invites } = json("expected.json");
   travelTo(now);
   const team = await openTeam({ store: at("anna.db"), collections: { items: z.json() } });
   onTestFinished(() => team.close());
   expect(team.items.list()).toMatchObject(items);
+  if (invites !== undefined) expect(team.invites()).toMatchObject(invites);
   expect(
     team
       .members()
@@ -332,7 +353,7 @@ it.each([1, 2])("a team opens a store of version %i", async (version) => {
   ).toEqual(members);
 });
 
-it.each(["plan-1", "dataplane-0.5", "dataplane-0.6", "dataplane-0.7", "dataplane-0.8"])(
+it.each(["plan-1", "dataplane-0.5", "dataplane-0.6", "dataplane-0.7", "dataplane-0.8", "dataplane-0.9"])(
   "the data plane reads the plan of version 1 in %s",
   async (name) => {
     const { at, json } = open(name);
