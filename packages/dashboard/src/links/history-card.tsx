@@ -84,12 +84,13 @@ function SummaryTable(props: {
   readonly selected: SurveyedLink;
   readonly onSelect: (link: SurveyedLink) => void;
 }) {
-  const rates = (mean: number | undefined, peak: number | undefined) => (
+  const pairOf = (textOf: (value: number) => string, word: string) => (mean?: number, most?: number) => (
     <>
-      {mean === undefined ? "–" : rateText(mean)}
-      {peak !== undefined && <div class="hint">{`peak ${rateText(peak)}`}</div>}
+      {mean === undefined ? "–" : textOf(mean)}
+      {most !== undefined && <div class="hint">{`${word} ${textOf(most)}`}</div>}
     </>
   );
+  const [times, losses, rates] = [pairOf(millisText, "worst"), pairOf(lossText, "worst"), pairOf(rateText, "peak")];
   const choice = (link: SurveyedLink) => (
     <label class="link-choice">
       <input type="radio" name="link" checked={link === props.selected} onChange={() => props.onSelect(link)} />
@@ -103,10 +104,8 @@ function SummaryTable(props: {
       keyOf={keyOf}
       columns={[
         { head: "Link", cell: choice },
-        { head: "Round trip", cell: (link) => millisText(link.rtt_ms), isNumber: true },
-        { head: "Worst round trip", cell: (link) => millisText(link.worst_rtt_ms), isNumber: true },
-        { head: "Loss", cell: (link) => lossText(link.loss), isNumber: true },
-        { head: "Worst loss", cell: (link) => lossText(link.worst_loss), isNumber: true },
+        { head: "Round trip", cell: (link) => times(link.rtt_ms, link.worst_rtt_ms), isNumber: true },
+        { head: "Loss", cell: (link) => losses(link.loss, link.worst_loss), isNumber: true },
         { head: "Sent", cell: (link) => rates(link.sent_bps, link.peak_sent_bps), isNumber: true },
         { head: "Received", cell: (link) => rates(link.received_bps, link.peak_received_bps), isNumber: true },
         {
