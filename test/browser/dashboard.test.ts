@@ -316,7 +316,7 @@ describeInBrowser("the dashboard, in a real browser with real agents", () => {
   it("shows what a peer says about itself, and fits a phone", async () => {
     await follow("Peers");
     await follow("peer-1");
-    await page.getByText("start arctic-dataplane").waitFor();
+    await page.getByText("systemctl start arctic-dataplane", { exact: true }).waitFor();
     await page.setViewportSize({ width: 360, height: 740 });
     for (const path of [
       "#/",
