@@ -40,6 +40,7 @@ export async function testLease({ checks, gateway, other, laptop }: DeviceLab): 
       start(...relay(port, GATEWAY, "127.0.0.1"));
       start(...relay(PAGE_PORT, "127.0.0.1", gateway.address));
       await gateway.run(`set -e; systemd-run --unit=lab-provider ${relay(port, "127.0.0.1", GATEWAY).join(" ")}
+        echo ARCTIC_SIGN_IN_HOST=${gateway.address} >>/etc/default/arctic-agent
         echo ARCTIC_SIGN_IN_BEHIND_PROXY=on >>/etc/default/arctic-agent; systemctl restart arctic-agent`);
       await other.waitForOutput("arctic peers get site-a", /connected/);
       const client = `--issuer ${issuer} --client-id ${PUBLIC_CLIENT_ID} --public-client`;
