@@ -10,7 +10,8 @@ const statesOf = (hosts: readonly Host[], others: readonly Host[]) =>
 
 test("a few survivors find each other, report all other members as unreachable, and take them back", () => {
   const cluster = new SimulatedCluster(70, 1);
-  const [survivors, lost] = [cluster.hosts.slice(0, 3), cluster.hosts.slice(3)];
+  const survivors = cluster.hosts.slice(0, 3);
+  const lost = cluster.hosts.slice(3);
   cluster.runFor(30_000);
   for (const host of lost) cluster.kill(host);
   cluster.runFor(5 * 60_000);

@@ -90,7 +90,9 @@ function SummaryTable(props: {
       {most !== undefined && <div class="hint">{`${word} ${textOf(most)}`}</div>}
     </>
   );
-  const [times, losses, rates] = [pairOf(millisText, "worst"), pairOf(lossText, "worst"), pairOf(rateText, "peak")];
+  const times = pairOf(millisText, "worst");
+  const losses = pairOf(lossText, "worst");
+  const rates = pairOf(rateText, "peak");
   const choice = (link: SurveyedLink) => (
     <label class="link-choice">
       <input type="radio" name="link" checked={link === props.selected} onChange={() => props.onSelect(link)} />
