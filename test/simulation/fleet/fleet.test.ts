@@ -31,3 +31,8 @@ it("each call keeps its promise in drawn histories", async () => {
   for (const event of ["absence", "dead machine", "deploy", "job", "partition", "race", "restart", "rotation", "visit"])
     expect(said).toContain(event);
 }, 180_000);
+
+it("the messages about a replica that has left end, also on long lines", async () => {
+  const said = await simulate("--long-lines", "--replicas", "8", "--replacements", "10", "--seeds", "2");
+  expect(said).toMatch(/^(seed \d: as the model; leave 10\n){2}$/);
+}, 180_000);

@@ -1,4 +1,4 @@
-/** `npm run simulate:fleet -- [--succession | --deploys | --promises] [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
+/** `npm run simulate:fleet -- [--succession | --deploys | --promises | --long-lines] [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { usePlainChannel } from "../team/world.ts";
 
@@ -7,6 +7,7 @@ const { values } = parseFlags({
     succession: { type: "boolean" },
     deploys: { type: "boolean" },
     promises: { type: "boolean" },
+    "long-lines": { type: "boolean" },
     replicas: { type: "string", default: "5" },
     replacements: { type: "string" },
     seeds: { type: "string", default: "1" },
@@ -18,8 +19,13 @@ const { Succession } = await import("./succession.ts");
 const { Deploys } = await import("./deploys.ts");
 const { Churn } = await import("./churn.ts");
 const { Promises } = await import("./promises.ts");
+const { LongLines } = await import("./long-lines.ts");
 const Simulation =
-  (values.succession && Succession) || (values.deploys && Deploys) || (values.promises && Promises) || Churn;
+  (values.succession && Succession) ||
+  (values.deploys && Deploys) ||
+  (values.promises && Promises) ||
+  (values["long-lines"] && LongLines) ||
+  Churn;
 // A history of promises is short, so that many seeds draw many fleets.
 values.replacements ??= values.promises ? "12" : "1000";
 
@@ -32,7 +38,7 @@ for (let seed = numberOf("from"); seed < numberOf("from") + numberOf("seeds"); s
   if (failure !== undefined) process.exitCode = 1;
 }
 
-function numberOf(flag: Exclude<keyof typeof values, "succession" | "deploys" | "promises">): number {
+function numberOf(flag: "replicas" | "replacements" | "seeds" | "from"): number {
   const number = Number(values[flag]);
   if (Number.isInteger(number) && number > 0) return number;
   console.error(`--${flag} ${values[flag]} is not a positive whole number`);

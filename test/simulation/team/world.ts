@@ -74,6 +74,9 @@ export function usePlainChannel(): void {
 }
 
 export class World {
+  /** Each connection draws its delay up to this. */
+  longestDelayMs = 20;
+  messagesLeft = Number.POSITIVE_INFINITY;
   elapsedMs = 0;
   readonly #random: Random;
   /** Sorted with the latest event first. */
@@ -183,7 +186,7 @@ export class World {
   }
 
   #pipesBetween(a: Process, b: Process): readonly [Pipe, Pipe] {
-    const delayMs = this.#random.between(1, 20);
+    const delayMs = this.#random.between(1, this.longestDelayMs);
     const endOf = (process: Process) => ({ process, onMessage: (_: Uint8Array) => {}, onClose: () => {} });
     const ends = [endOf(a), endOf(b)] as const;
     let isOpen = true;
@@ -193,6 +196,7 @@ export class World {
       const pipe: Pipe = {
         start: (onMessage, onClose) => void Object.assign(near, { onMessage, onClose }),
         send: (message) => {
+          this.messagesLeft -= 1;
           isCut ||= a.side !== b.side;
           if (isOpen && !isCut) this.#schedule(far.process, delayMs, () => far.onMessage(message));
         },
@@ -227,6 +231,7 @@ export class World {
         return;
       }
       this.#events.pop();
+      if (this.messagesLeft < 0) throw new Error("the messages do not end");
       if (event.run === undefined || event.process?.isKilled) continue;
       this.elapsedMs = event.at;
       if (event.process !== undefined && event.process.pausedUntilMs > event.at) {

@@ -186,8 +186,10 @@ export class Fleet implements FleetRules {
       if (link?.peer === peer && !this.#state.isMember(peer)) this.#refuseForClock(link);
       return err("record_too_old");
     }
-    // A stored lease may have lapsed only by a wrong clock, so its age gives it a second chance.
-    if (record.version + Number(hasAge) <= (this.#former.get(peer)?.version ?? 0)) return err("record_too_old");
+    // A stored lease may have lapsed only by a wrong clock, so a young copy gets a second chance. An old copy does not:
+    // ages omit the time in transit, so members could pass it around for ever.
+    const isYoung = hasAge && ageMs < lease.durationMs / 2;
+    if (record.version + Number(isYoung) <= (this.#former.get(peer)?.version ?? 0)) return err("record_too_old");
     const held = leaseIn(registry.get(leaseKind.name, peer, peer));
     if (held !== undefined)
       return JSON.stringify(held.admission) === JSON.stringify(lease.admission)
