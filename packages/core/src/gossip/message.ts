@@ -26,7 +26,7 @@ import { bytes32, GREETING_FIELDS } from "../trust/handshake.ts";
 import { rangeShape } from "./ranges.ts";
 
 const signature = matching((value) => /^[A-Za-z0-9_-]{86}$/.test(value), "not 64 bytes in base64url");
-const hashes = object({ peers: bytes32, services: bytes32, others: bytes32 });
+export const hashesShape = object({ peers: bytes32, services: bytes32, others: bytes32 });
 const records: Shape<readonly unknown[]> = listOf(anything, 8192);
 const short = text(0, 128);
 const anyText = matching(() => true, "not a string");
@@ -69,7 +69,7 @@ const messageShape = union("type", {
     license_issued_at: optional(instant),
     /** The address from which the receiver's connection arrived. The receiver may be behind NAT. */
     observed_host: optional(short),
-    hashes,
+    hashes: hashesShape,
     records,
   }),
   push: object({ records }),
@@ -98,7 +98,7 @@ const messageShape = union("type", {
   ranges: object({ group: oneOf(...DIGEST_GROUPS), split: hashesByRange, listed: hashesByRange, is_answer: boolean }),
   ping: object({ nonce: short }),
   /** Carries the sender's hashes, so that a neighbour's status does not lag by a whole heartbeat. */
-  pong: object({ nonce: short, hashes: optional(hashes) }),
+  pong: object({ nonce: short, hashes: optional(hashesShape) }),
   voucher: object({ voucher: document }),
   /** Asks a member for a new voucher before the current voucher expires. */
   voucher_wanted: object({}),

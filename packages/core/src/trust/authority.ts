@@ -36,6 +36,8 @@ export class Authority {
   readonly #ownAdmissionByPeer = new Map<PeerId, OwnAdmission>();
   /** By the fingerprint of the peer's key, because an ending applies to all ids of a key. */
   readonly #endingByFingerprint = new Map<string, Ending | "left">();
+  /** Saves cutting a fingerprint from the id at each question. The endings never change. */
+  readonly #knownMembers = new Set<PeerId>();
   readonly #founder: ClientId;
   #members: readonly PeerId[] | undefined;
 
@@ -64,9 +66,12 @@ export class Authority {
 
   /** A peer's standing. `undefined` for a stranger. */
   standingOf(peer: PeerId): Standing | undefined {
+    if (this.#knownMembers.has(peer)) return "member";
     const ending = this.#endingByFingerprint.get(fingerprintOf(peer));
     if (ending !== undefined) return ending === "left" ? "left" : "revoked";
-    return this.#admitted.has(peer) ? "member" : undefined;
+    if (!this.#admitted.has(peer)) return undefined;
+    this.#knownMembers.add(peer);
+    return "member";
   }
 
   /** The signer, time and reason of a peer's revocation. */

@@ -70,6 +70,8 @@ const SPREADS_WITHIN_MS = 5_000;
 const LONGEST_HAND_OVER_MS = 120_000;
 const DIALLED_HEIRS = 4;
 const DIALLED_READERS = 16;
+/** How long a leaving node only asks its linked members about the others, before it dials those. */
+const ASKS_FOR_MS = 250;
 
 /** Runs a core node on a store and a transport. */
 export class Engine {
@@ -280,6 +282,7 @@ export class Engine {
   async spreadOwnRecords(): Promise<void> {
     const check = beginSyncCheck(this.node);
     const dialled = new Set<PeerId>();
+    const dialsAt = clock.elapsedMs() + ASKS_FOR_MS;
     // The only link may be replaced meanwhile, so a member that is reached counts before it is greeted.
     const hasReader = () =>
       this.node.peers.list().some(({ hashes, reachedBy }) => hashes !== undefined || reachedBy > 0);
@@ -288,8 +291,10 @@ export class Engine {
         const mayRun = reachedBy > 0 || (reachability !== "unreachable" && this.#addressOf(peerId) !== undefined);
         return standing === "member" && hashes === undefined && mayRun;
       });
-      if (check.hasPassed() && unmet.length === 0) return;
-      for (const { peerId } of unmet.filter((one) => one.link === undefined && !dialled.has(one.peerId))) {
+      const unconfirmed = check.unconfirmedOf(unmet.map(({ peerId }) => peerId));
+      if (check.hasPassed() && unconfirmed.length === 0) return;
+      for (const peerId of clock.elapsedMs() < dialsAt ? [] : unconfirmed) {
+        if (dialled.has(peerId) || this.node.peers.get(peerId)?.link !== undefined) continue;
         if (dialled.size < DIALLED_READERS) this.#dialNow(peerId);
         dialled.add(peerId);
       }

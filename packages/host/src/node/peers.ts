@@ -41,8 +41,9 @@ export class PeerWatch {
 
 function peersOf(device: Device): readonly Peer[] {
   const { node } = device;
-  const linked = new Set(device.linked());
   const others = node.peers.list().filter(({ standing }) => standing === "member");
+  // A tab that has no links of its own knows those of the leading tab.
+  const linked = new Set(others.every(({ reachedBy }) => reachedBy > 0) ? [] : device.linked());
   const peers = others.map(({ peerId: id, reachedBy }) => ({
     id,
     name: nameOf(node, id),

@@ -18,7 +18,7 @@ import {
   text,
   tuple,
 } from "../../encoding/shape.ts";
-import type { MessageOf } from "../../gossip/message.ts";
+import { hashesShape, type MessageOf } from "../../gossip/message.ts";
 import { Ranges, rangeOfBucket, shortHashOf } from "../../gossip/ranges.ts";
 import type { OwnerId, PeerId } from "../../identity/id.ts";
 import { BUCKETS } from "../../registry/digest.ts";
@@ -28,6 +28,7 @@ import { isExpired } from "../../registry/retention.ts";
 import type { FlowControl } from "../connections/flow-control.ts";
 import { type Link, PerLink } from "../state/link.ts";
 import type { NodeState } from "../state/state.ts";
+import { DistantHolders } from "./distant-holders.ts";
 import type { Heartbeats } from "./heartbeats.ts";
 import { sendOffer } from "./offer.ts";
 
@@ -45,6 +46,8 @@ const hashShape = text(11, 11);
 const listingShape = listOf(tuple(text(1, 384), integer(1), hashShape), MOST_LISTED);
 const questionShape = object({
   compare: listOf(tuple(bucketShape, hashShape), MOST_ASKED),
+  /** Asks for the member's hashes in return. */
+  hashes: optional(hashesShape),
   can_split: optional(boolean),
   is_leaving: optional(boolean),
 });
@@ -79,6 +82,8 @@ export interface SyncCheck {
   statuses(): SyncStatus[];
   /** True if a member that was not leaving has shown that it holds this peer's records, even in a later check or in a check of its own. */
   isReceived(): boolean;
+  /** Returns those of the peers that no linked member has seen hold this peer's records, and asks about them at the next `wake`. */
+  unconfirmedOf(peers: readonly PeerId[]): PeerId[];
 }
 
 type WantedKey = [kind: string, owner: OwnerId, id: string];
@@ -96,6 +101,8 @@ interface Comparison {
   /** The nonce of the unanswered ping. */
   nonce?: string | undefined;
   nextRoundAt: Millis;
+  /** The first round compares only the hashes of the groups, which are usually equal. */
+  isFirstRound: boolean;
   /** From the member's first answer, so that the comparison covers all that the member held then. */
   status?: SyncStatus;
 }
@@ -119,6 +126,7 @@ export class SyncChecks {
   readonly #flowControl: () => FlowControl;
   readonly #progress = new PerLink((): Progress => ({ passed: 0, status: {} }));
   readonly #status: () => SyncStatus;
+  readonly #distant: DistantHolders;
   #checks = 0;
   /** The latest check whose records a member is known to hold. */
   #received = 0;
@@ -130,6 +138,7 @@ export class SyncChecks {
     status = (): SyncStatus => ({}),
   ) {
     this.#status = status;
+    this.#distant = new DistantHolders(state);
     this.#state = state;
     this.#heartbeats = heartbeats;
     this.#flowControl = flowControl;
@@ -143,6 +152,7 @@ export class SyncChecks {
     const state = this.#state;
     const check = ++this.#checks;
     const members = () => state.links.inUse().filter((link) => link.heartbeat && state.isMember(link.peer));
+    const holders = new Set<string>();
     return {
       hasPassed: () => {
         const linked = members();
@@ -155,12 +165,18 @@ export class SyncChecks {
           .map((link) => this.#progress.of(link))
           .flatMap(({ passed, status }) => (passed >= check ? status : [])),
       isReceived: () => this.#received >= check,
+      unconfirmedOf: (peers) => {
+        const unconfirmed = peers.filter((peer) => !holders.has(peer));
+        for (const link of members()) this.#distant.ask(link, unconfirmed, holders);
+        return unconfirmed;
+      },
     };
   }
 
   /** Returns the fields that the pong adds if a member's ping asks for a comparison. */
-  answer(link: Link, ping: unknown): (Shaped<typeof answerShape> & SyncStatus) | undefined {
-    if (!hasShape(questionShape, ping) || !this.#state.isMember(link.peer)) return undefined;
+  answer(link: Link, ping: unknown): object | undefined {
+    if (!this.#state.isMember(link.peer)) return undefined;
+    if (!hasShape(questionShape, ping)) return this.#distant.answer(ping);
     const rangesOf = this.#ranges();
     const same: number[] = [];
     const split: number[] = [];
@@ -177,10 +193,13 @@ export class SyncChecks {
         if (room >= 0) listed.push([bucket, entries.map((entry) => [entry.key, entry.record.version, hashOf(entry)])]);
       }
     }
-    const holdsAll = new Set(same.filter((bucket) => bucket < BUCKETS)).size === BUCKETS;
+    const hashes = ping.hashes && this.#state.registry.hashes;
+    const holdsAll = hashes
+      ? hashes.others === ping.hashes?.others
+      : new Set(same.filter((bucket) => bucket < BUCKETS)).size === BUCKETS;
     this.#progress.of(link).isLeaving ||= ping.is_leaving;
     if (holdsAll && this.#isHeir(link, ping.is_leaving)) this.#received = this.#checks;
-    return { same, split, listed, ...this.#status() };
+    return { same, split, listed, ...(hashes && { hashes }), ...this.#status() };
   }
 
   /** Equal hashes show that the member holds this peer's records, without any check. */
@@ -191,6 +210,7 @@ export class SyncChecks {
 
   /** True if the pong ends a comparison. */
   handlePong(link: Link, pong: MessageOf<"pong">): boolean {
+    this.#distant.handlePong(link, pong);
     const { registry, now } = this.#state;
     const progress = this.#progress.of(link);
     const { comparison } = progress;
@@ -203,6 +223,7 @@ export class SyncChecks {
     if (pong.hashes?.others === others && pong.hashes.peers === peers) open.clear();
     else if (hasShape(answerShape, pong)) this.#settle(link, open, pong);
     comparison.nonce = undefined;
+    comparison.isFirstRound = false;
     // Slow down during a long transfer, because each round hashes the buckets that have changed.
     comparison.nextRoundAt = now.monotonic + Math.min(SECOND_MS, (now.monotonic - startedAt) / 4);
     if (open.size > 0) return false;
@@ -221,7 +242,7 @@ export class SyncChecks {
   }
 
   #ask(link: Link): void {
-    const { outbox, now } = this.#state;
+    const { outbox, now, registry } = this.#state;
     const progress = this.#progress.of(link);
     if (progress.passed === this.#checks) return;
     progress.comparison ??= {
@@ -229,6 +250,7 @@ export class SyncChecks {
       startedAt: now.monotonic,
       open: new Map(Array.from({ length: COMPARED }, (_, bucket) => [bucket, undefined])),
       nextRoundAt: 0,
+      isFirstRound: true,
     };
     const { comparison } = progress;
     if (comparison.nonce !== undefined || now.monotonic < comparison.nextRoundAt) return;
@@ -236,10 +258,10 @@ export class SyncChecks {
     // The pong that follows a heartbeat has the member's hashes, even if they have not changed.
     if (progress.hasOnlyHashes) this.#heartbeats().send(link);
     const rangesOf = this.#ranges();
-    const asked = [...comparison.open.keys()].slice(0, MOST_ASKED);
+    const asked = comparison.isFirstRound ? [] : [...comparison.open.keys()].slice(0, MOST_ASKED);
     const compare = asked.map((bucket) => [bucket, rangesOf(bucket).hashOf(rangeNumbered(bucket))]);
     const ping = { type: "ping" as const, nonce: comparison.nonce, compare, can_split: true, ...this.#status() };
-    outbox.send(link.id, ping);
+    outbox.send(link.id, { ...ping, ...(comparison.isFirstRound && { hashes: registry.hashes }) });
   }
 
   /** Closes the buckets that are settled, and requests or offers the records that keep the other buckets open. */
