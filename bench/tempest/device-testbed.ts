@@ -36,7 +36,7 @@ export async function startTestbed(sites: Sites, devices: number): Promise<Testb
 
 /** Adds a device and returns its WireGuard file. */
 export async function addDevice({ cluster }: Testbed, name: string): Promise<string> {
-  const { code, stdout, stderr } = await cluster.run(`devices add ${name} --peer a --group staff --json`);
+  const { code, stdout, stderr } = await cluster.run(`devices add ${name} --peer a --group staff --dns none --json`);
   if (code !== 0) throw new Error(`${name} was not added: ${stderr}`);
   return JSON.parse(stdout).file;
 }
