@@ -48,7 +48,27 @@ export class Churn {
       if (step % CHECKED_EVERY === 0) await this.#expectModel();
     }
     await this.#expectModel();
+    await this.#expectJobLeavesWithoutDials();
     await this.#expectCrashNoticed();
+  }
+
+  /** In a quiet fleet, the linked members confirm a job's last write for the others. */
+  async #expectJobLeavesWithoutDials(): Promise<void> {
+    await this.#world.pass(FORGOTTEN_AFTER_MS);
+    const { name, node, process } = await this.#open(0, this.#running.slice(0, 1));
+    const links = () => node.core.node.peers.list().filter(({ link }) => link !== undefined).length;
+    await this.#world.call(process, () => node.services.put(name, 1).then(() => node.synced()));
+    const before = links();
+    let most = before;
+    const left = this.#world.start(process, () => node.leave());
+    while (links() > 0) {
+      most = Math.max(most, links());
+      await this.#world.pass(10);
+    }
+    await this.#world.finish(left);
+    this.#world.kill(process);
+    if (before < most && most === this.#replicas) throw new Error(`${name} has dialled all members in order to leave`);
+    await this.#expectModel();
   }
 
   async #expectCrashNoticed(): Promise<void> {
@@ -62,7 +82,7 @@ export class Churn {
     }
   }
 
-  async #open(side: number): Promise<Replica> {
+  async #open(side: number, seeds = this.#running): Promise<Replica> {
     const name = `10.0.${this.#started >> 8}.${this.#started & 255}`;
     this.#started += 1;
     const process = new Process({
@@ -72,7 +92,7 @@ export class Churn {
       isDiskFull: false,
     });
     process.side = side;
-    const platform = { ...this.#world.platformOf(process), lookUp: async () => this.#running.map((one) => one.name) };
+    const platform = { ...this.#world.platformOf(process), lookUp: async () => seeds.map((one) => one.name) };
     const options = {
       ...this.#credential,
       seeds: "fleet.example:1",
