@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { describeSystem } from "@arctic/testkit/base/system.ts";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
 import { readInventory } from "../../examples/quickstart/host/inventory.ts";
 import { removeAll, startTicksOf } from "../../examples/quickstart/host/remove.ts";
@@ -14,7 +14,9 @@ import type { Result } from "../../examples/quickstart/view/result.ts";
 /** The quickstart as a user runs it, with the built packages and a temporary run directory. */
 const checkout = join(import.meta.dirname, "../..");
 const main = join(checkout, "examples/quickstart/main.ts");
-const limitMs = 300_000;
+/** These limits only end a run that hangs. Beside other clusters, each of its steps can take a quarter of a minute. */
+const limitMs = 900_000;
+const silenceLimitMs = 180_000;
 
 let folder = "";
 const started: { child: ChildProcess; ended: Promise<unknown> }[] = [];
@@ -22,12 +24,10 @@ const started: { child: ChildProcess; ended: Promise<unknown> }[] = [];
 beforeAll(() => {
   folder = mkdtempSync("/tmp/arctic-quickstart-test-");
 });
+// A run that outlived its test would hold the lock of the run directory, and fail the following tests.
+afterEach(stopRuns);
 afterAll(async () => {
-  for (const { child, ended } of started) {
-    child.kill("SIGTERM");
-    await Promise.race([ended, sleep(20_000, undefined, { ref: false })]);
-    child.kill("SIGKILL");
-  }
+  await stopRuns();
   // A test that failed may have left a killed run.
   const left = readInventory(join(folder, "run"));
   if (left !== undefined) await removeAll(left, join(folder, "run"));
@@ -248,6 +248,14 @@ describe("the quickstart without traffic", () => {
   });
 });
 
+async function stopRuns(): Promise<void> {
+  for (const { child, ended } of started.splice(0)) {
+    child.kill("SIGTERM");
+    await Promise.race([ended, sleep(20_000, undefined, { ref: false })]);
+    child.kill("SIGKILL");
+  }
+}
+
 /** The host's own network settings, which the quickstart must not change. */
 function hostState(): Record<string, string> {
   const outputOf = (...argv: [string, ...string[]]) => execFileSync(argv[0], argv.slice(1), { encoding: "utf8" });
@@ -314,11 +322,14 @@ function launch(argv: readonly string[]) {
   started.push({ child, ended });
   let out = "";
   let err = "";
+  let printedAt = Date.now();
   child.stdout.on("data", (part) => {
     out += String(part);
+    printedAt = Date.now();
   });
   child.stderr.on("data", (part) => {
     err += String(part);
+    printedAt = Date.now();
   });
   return {
     child,
@@ -326,9 +337,8 @@ function launch(argv: readonly string[]) {
     result: () => out,
     ended,
     waitFor: async (expected: string) => {
-      const deadlineAt = Date.now() + 120_000;
       while (!`${out}${err}`.includes(expected)) {
-        if (child.exitCode !== null || Date.now() > deadlineAt)
+        if (child.exitCode !== null || Date.now() - printedAt > silenceLimitMs)
           throw new Error(`the quickstart did not print "${expected}":\n${out}${err}`);
         await sleep(20);
       }
