@@ -12,4 +12,4 @@ arctic:
     arctic_rules:
       - { name: mesh, from: all, to: all }
     # The package that `npm run package` built.
-    arctic_package: ../../build/packages/arctic_0.8.0_amd64.deb
+    arctic_package: ../../build/packages/arctic_0.9.0_amd64.deb
