@@ -15,8 +15,8 @@ import type { Result } from "../../examples/quickstart/view/result.ts";
 const checkout = join(import.meta.dirname, "../..");
 const main = join(checkout, "examples/quickstart/main.ts");
 /** These limits only end a run that hangs. Beside other clusters, each of its steps can take a quarter of a minute. */
-const limitMs = 900_000;
-const silenceLimitMs = 180_000;
+const limitMs = 300_000;
+const silenceLimitMs = 120_000;
 
 let folder = "";
 const started: { child: ChildProcess; ended: Promise<unknown> }[] = [];
