@@ -33,13 +33,13 @@ export async function withTestFolder(work) {
  * a folder in `testFolder`, and lists their namespaces in that folder's file `namespaces`.
  */
 async function removeLeftoverHosts(testFolder) {
+  // An old Node cannot load TypeScript, and must first get the set-up's message about its version.
+  const { processesIn } = await import("../../testkit/src/hosts/namespaces.ts");
   const lists = readdirSync(testFolder).map((entry) => join(testFolder, entry, "namespaces"));
   const names = lists.filter(existsSync).flatMap((list) => wordsOf(readFileSync(list, "utf8")));
   for (const name of names) {
-    const { code, output } = await capture("ip", ["netns", "pids", name]);
-    if (code !== 0) continue;
     // A data plane's workers run in a namespace without a name.
-    for (const pid of wordsOf(output).flatMap(withDescendants)) killIfThere(Number(pid));
+    for (const pid of (await processesIn(name)).flatMap(withDescendants)) killIfThere(Number(pid));
     await capture("ip", ["netns", "delete", name]);
   }
 }

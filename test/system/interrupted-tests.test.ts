@@ -33,6 +33,24 @@ describeUnlessMissing(await missingForWorld(), "an interrupted test run", () => 
   });
 });
 
+/** Only the main thread leaves, as when a data plane works in its inner namespace. The flag is CLONE_NEWNET. */
+const VISITOR = `
+  console.log(require("koffi").load("libc.so.6").func("int unshare(int)")(0x40000000), process.pid);
+  setTimeout(() => {}, 110_000);`;
+
+describeUnlessMissing(await missingForWorld(), "the removal of a host", () => {
+  test("ends a background program whose main thread is in another namespace", async () => {
+    const world = await makeHosts(["a"]);
+    onTestFinished(world.destroy);
+    const inBackground = ["sh", "-c", '("$@" 2>&1 &) | head -n 1', "sh"];
+    const output = await world.inside("a", ...inBackground, process.execPath, "--eval", VISITOR);
+    const [result, pid = ""] = output.trim().split(" ");
+    expect([result, isRunning(pid)], output).toEqual(["0", true]);
+    await world.destroy();
+    await expect.poll(() => isRunning(pid)).toBe(false);
+  });
+});
+
 function isRunning(pid: string): boolean {
   try {
     return !readFileSync(`/proc/${pid}/stat`, "utf8").includes(") Z ");

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { useCubic } from "./congestion-control.ts";
-import { addNamespace } from "./namespaces.ts";
+import { addNamespace, processesIn } from "./namespaces.ts";
 
 const run = promisify(execFile);
 
@@ -138,8 +138,7 @@ export async function makeHosts<H extends string>(hosts: readonly H[]): Promise<
       const endings = Promise.allSettled(children.map((child) => child.end("SIGKILL")));
       for (const host of hosts) {
         // A remaining process would keep the namespace and its output open.
-        const { stdout: pids } = await run("ip", ["netns", "pids", name(host)]).catch(() => ({ stdout: "" }));
-        for (const pid of pids.split("\n").filter(Boolean)) killIfThere(Number(pid));
+        for (const pid of await processesIn(name(host))) killIfThere(pid);
         await run("ip", ["netns", "del", name(host)]).catch(() => {});
       }
       await endings;
