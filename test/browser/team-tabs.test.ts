@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { openTeam, type Team, type TeamOptions } from "@arctic/team";
-import { describeInBrowser, launchBrowser } from "@arctic/testkit/base/browser.ts";
+import { describeInBrowser, freezeTab, launchBrowser } from "@arctic/testkit/base/browser.ts";
 import { build } from "esbuild";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
@@ -25,6 +25,20 @@ const PAGE = `
 const notesIn = (tab: Page) => tab.evaluate(() => team.notes.list().map(({ id, value }) => `${id}: ${value}`));
 const put = (tab: Page, id: string, text = "text") =>
   tab.evaluate((note) => team.notes.put(note.id, note.text), { id, text });
+
+/**
+ * Stops all code of a tab without notice, as if its process were suspended, and resolves to a function that resumes it.
+ * The tab stops in a task of its own: `Debugger.pause` could stop it while it is still filling a transaction.
+ */
+async function suspendTab(tab: Page) {
+  const devTools = await tab.context().newCDPSession(tab);
+  await devTools.send("Debugger.enable");
+  await Promise.all([
+    once(devTools as never, "Debugger.paused"),
+    devTools.send("Runtime.evaluate", { expression: "setTimeout(() => { debugger; })" }),
+  ]);
+  return () => devTools.detach();
+}
 
 describeInBrowser("the tabs of one browser", () => {
   let browser: Browser;
@@ -95,20 +109,55 @@ describeInBrowser("the tabs of one browser", () => {
     expect(complaints).toEqual([]);
   });
 
-  it("take the connections from a tab that is frozen", async () => {
-    const { server, profile, openTab } = await site();
+  it.each([
+    ["frozen", freezeTab],
+    ["suspended", suspendTab],
+  ])("take the connections from a tab that is %s", async (_, stop) => {
+    const { server, openTab } = await site();
     const first = await openTab({ invite: server.invite() });
     const second = await openTab();
     await first.evaluate(() => team.synced(90_000));
-    const devTools = await profile.newCDPSession(first);
-    await devTools.send("Debugger.enable");
-    await Promise.all([once(devTools as never, "Debugger.paused"), devTools.send("Debugger.pause")]);
+    const resume = await stop(first);
     await put(second, "meanwhile");
-    await server.notes.until((notes) => notes.length === 1);
-    await devTools.send("Debugger.resume");
+    await expect.poll(() => server.notes.list()).toHaveLength(1);
+    await resume();
     await put(first, "thawed");
     await server.notes.until((notes) => notes.length === 2);
     await expect.poll(() => notesIn(first)).toEqual(["meanwhile: text", "thawed: text"]);
+  });
+
+  it("save beside a frozen tab, without waiting until the browser aborts its reads", async () => {
+    const { openTab } = await site();
+    const first = await openTab();
+    const second = await openTab();
+    const aborted = await second.evaluateHandle(() => {
+      const modes: string[] = [];
+      const { transaction } = IDBDatabase.prototype;
+      IDBDatabase.prototype.transaction = function (...given) {
+        const begun = transaction.apply(this, given);
+        begun.addEventListener("abort", () => modes.push(begun.mode));
+        return begun;
+      };
+      return modes;
+    });
+    const resume = await freezeTab(second);
+    for (let at = 0; at < 20; at += 1) await put(first, `note ${at}`);
+    await resume();
+    await expect.poll(() => notesIn(second)).toHaveLength(20);
+    expect(await aborted.jsonValue()).toEqual([]);
+  });
+
+  it.each([
+    ["with", 0],
+    ["without", 1],
+  ])("deliver what the tab %s the connections writes as it is frozen", async (_, at) => {
+    const { server, openTab } = await site();
+    const tabs = [await openTab({ invite: server.invite() }), await openTab()];
+    const writer = tabs[at] as Page;
+    await writer.evaluate(() => team.synced(90_000));
+    await writer.evaluate(() => document.addEventListener("freeze", () => void team.notes.put("draft", "text")));
+    await freezeTab(writer);
+    await expect.poll(() => server.notes.list().map(({ id }) => id)).toEqual(["draft"]);
   });
 
   it("find a change whose announcement was lost", async () => {
@@ -118,7 +167,7 @@ describeInBrowser("the tabs of one browser", () => {
     await second.evaluate(() => {
       const { postMessage } = BroadcastChannel.prototype;
       BroadcastChannel.prototype.postMessage = function (message) {
-        if (message.type !== "saved") postMessage.call(this, message);
+        if (message.keys === undefined) postMessage.call(this, message);
       };
     });
     await put(second, "unannounced");

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { type Browser, chromium } from "playwright-core";
+import { type Browser, type CDPSession, chromium, type Page } from "playwright-core";
 import { describeUnlessMissing } from "./needs.ts";
 
 /** The path of Debian's package chromium. */
@@ -23,4 +23,25 @@ export function launchBrowser(executablePath: string = CHROMIUM): Promise<Browse
     headless: true,
     args: ["--no-sandbox", "--allow-loopback-in-peer-connection", "--disable-gpu", "--no-proxy-server"],
   });
+}
+
+/** The internals of Playwright that lead to its own DevTools session with a page. */
+interface PageInternals {
+  readonly _connection: { toImpl(page: Page): { delegate: { _mainFrameSession: { _client: CDPSession } } } };
+}
+
+/**
+ * Hides a tab and freezes it, as Chromium does to save power. Resolves, after the page's event `freeze`, to a function
+ * that resumes the tab.
+ */
+export async function freezeTab(tab: Page): Promise<() => Promise<void>> {
+  // Playwright emulates the focus, which prevents freezing. Only the session that began the emulation can end it.
+  const devTools = (tab as unknown as PageInternals)._connection.toImpl(tab).delegate._mainFrameSession._client;
+  await devTools.send("Emulation.setFocusEmulationEnabled", { enabled: false });
+  await tab.evaluate(() => document.addEventListener("freeze", () => console.debug("frozen"), { once: true }));
+  await Promise.all([
+    tab.waitForEvent("console", (line) => line.text() === "frozen"),
+    devTools.send("Page.setWebLifecycleState", { state: "frozen" }),
+  ]);
+  return async () => void (await devTools.send("Page.setWebLifecycleState", { state: "active" }));
 }

@@ -9,19 +9,20 @@ export interface IndexedDbBackend extends Backend {
   readKeys(keys: readonly string[]): Promise<Entries>;
 }
 
+/**
+ * Tells other tabs the keys of a write. `saving` comes before the commit, so that they learn of the write even if this tab
+ * ends. `saved` comes once the write holds the table, so that any later read waits for it.
+ */
+type Announce = (stage: "saving" | "saved", keys: readonly string[]) => void;
+
 const TABLE = "entries";
 
 /**
  * A backend in an IndexedDB database. It reopens the database if the browser has closed the connection, as browsers do
  * for suspended tabs.
- * @param announce lets several tabs share the database. It is called with the keys of each write while that write holds
- * the table, before the commit. Other tabs therefore learn of every saved change, even if this tab is closed. Without
- * `announce`, no other tab can open the database.
+ * @param announce lets several tabs share the database. Without it, no other tab can open the database.
  */
-export async function indexedDbBackend(
-  name: string,
-  announce?: (keys: readonly string[]) => void,
-): Promise<IndexedDbBackend> {
+export async function indexedDbBackend(name: string, announce?: Announce): Promise<IndexedDbBackend> {
   const release = await lockPage(`arctic-team ${name}`, announce === undefined ? "exclusive" : "shared");
   if (release === undefined)
     throw new HostError("store_in_use", `${name} is open in another tab: close it there, or use another name`);
@@ -50,14 +51,16 @@ export async function indexedDbBackend(
   return {
     read: () =>
       transact(async () => {
-        const table = database.transaction(TABLE).objectStore(TABLE);
-        const [keys, texts] = await Promise.all([resultOf(table.getAllKeys()), resultOf(table.getAll())]);
+        const [keys, texts] = await commit(database.transaction(TABLE), (table) =>
+          Promise.all([resultOf(table.getAllKeys()), resultOf(table.getAll())]),
+        );
         return new Map(keys.map((key, at) => [String(key), String(texts[at])]));
       }),
     readKeys: (keys) =>
       transact(async () => {
-        const table = database.transaction(TABLE).objectStore(TABLE);
-        const texts = await Promise.all(keys.map((key) => resultOf<string | undefined>(table.get(key))));
+        const texts = await commit(database.transaction(TABLE), (table) =>
+          Promise.all(keys.map((key) => resultOf<string | undefined>(table.get(key)))),
+        );
         return new Map(keys.map((key, at) => [key, texts[at]]));
       }),
     write: (entries) => transact(() => writeEntries(database, entries, announce)),
@@ -94,16 +97,25 @@ function openDatabase(name: string, mayCreate: boolean): Promise<IDBDatabase> {
   });
 }
 
-function writeEntries(
-  database: IDBDatabase,
-  entries: Entries,
-  announce: ((keys: readonly string[]) => void) | undefined,
-): Promise<void> {
+/**
+ * Makes a transaction's requests, and commits it in the same task. Otherwise the browser holds the table until this tab
+ * has handled each result, and a frozen tab blocks all other tabs.
+ */
+function commit<T>(transaction: IDBTransaction, request: (table: IDBObjectStore) => T): T {
+  const requested = request(transaction.objectStore(TABLE));
+  transaction.commit();
+  return requested;
+}
+
+function writeEntries(database: IDBDatabase, entries: Entries, announce: Announce | undefined): Promise<void> {
   return new Promise((resolve, reject) => {
     const transaction = database.transaction(TABLE, "readwrite", { durability: "strict" });
-    const table = transaction.objectStore(TABLE);
-    const [first] = [...entries].map(([key, text]) => (text === undefined ? table.delete(key) : table.put(text, key)));
-    first?.addEventListener("success", () => announce?.([...entries.keys()]));
+    const keys = [...entries.keys()];
+    announce?.("saving", keys);
+    const [first] = commit(transaction, (table) =>
+      [...entries].map(([key, text]) => (text === undefined ? table.delete(key) : table.put(text, key))),
+    );
+    first?.addEventListener("success", () => announce?.("saved", keys));
     transaction.oncomplete = () => resolve();
     transaction.onabort = () => {
       const { error } = transaction;

@@ -24,7 +24,7 @@ export interface Tab {
 }
 
 type Message =
-  | { readonly type: "saved"; readonly keys: readonly string[] }
+  | { readonly type: "saving" | "saved"; readonly keys: readonly string[] }
   /** A tab may have missed an announcement, so all tabs read the whole database. */
   | { readonly type: "reread" }
   | { readonly type: "ping" }
@@ -82,7 +82,7 @@ export class Tabs {
    */
   static async open(name: string): Promise<Tabs> {
     let tabs: Tabs;
-    const database = await indexedDbBackend(name, (keys) => tabs.#post({ type: "saved", keys }));
+    const database = await indexedDbBackend(name, (type, keys) => tabs.#post({ type, keys }));
     const endOpening = await new Promise<() => void>((resolve, reject) => {
       navigator.locks.request(`arctic opening ${name}`, () => new Promise<void>(resolve)).catch(reject);
     });
@@ -174,13 +174,17 @@ export class Tabs {
 
   async #receive(message: Message): Promise<void> {
     switch (message.type) {
+      case "saving":
       case "saved":
         for (const key of message.keys) this.#unread.add(key);
-        return this.#readAnnounced();
+        // If the writer ends between the two messages, the next ping reads the keys.
+        return message.type === "saved" ? this.#readAnnounced() : undefined;
       case "reread":
         return this.#readAll();
       case "ping":
-        return this.report();
+        // Answer from a timer, because a frozen tab of Chromium still receives messages, but runs no timers.
+        if (this.isLeader) clock.after(0, () => this.report());
+        return;
       case "status":
         this.#isPingAnswered = true;
         if (this.isLeader) return;
