@@ -2,12 +2,11 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { poll } from "@arctic/testkit/base/poll.ts";
-import type { EmulatedLine } from "@arctic/testkit/hosts/emulated-line.ts";
+import type { EmulatedLine, Line } from "@arctic/testkit/hosts/emulated-line.ts";
 import { arcticGateways, plainRouters } from "@arctic/testkit/sites/gateways.ts";
 import type { NewSites } from "@arctic/testkit/sites/jobs.ts";
 import { addressOf, emulateUplink, LANS, type Sites, shell, UPLINKS, wireUp } from "@arctic/testkit/sites/sites.ts";
 import { startKcptun } from "./kcptun.ts";
-import type { Path } from "./paths.ts";
 import { CLIENT, SERVER, startWebServer } from "./servers.ts";
 
 export type Contender = { readonly name: string } & (
@@ -16,18 +15,22 @@ export type Contender = { readonly name: string } & (
   | { readonly kind: "arctic"; readonly checkout?: string }
 );
 
+interface EmulatedPath {
+  readonly line: Line;
+}
+
 /** The maximum TCP receive and send buffers: Debian 12's defaults, and the values of a tuned host. */
 const BUFFERS = { stock: [6 << 20, 4 << 20], tuned: [64 << 20, 64 << 20] } as const;
 const NEIGHBOUR_PORT = "5201";
 
 export class Testbed {
   readonly sites: Sites;
-  readonly path: Pick<Path, "line">;
+  readonly path: EmulatedPath;
   readonly line: EmulatedLine;
   /** The URL at which the client reaches the server's files. */
   readonly webServer: string;
 
-  private constructor(sites: Sites, path: Pick<Path, "line">, line: EmulatedLine, webServer: string) {
+  private constructor(sites: Sites, path: EmulatedPath, line: EmulatedLine, webServer: string) {
     this.sites = sites;
     this.path = path;
     this.line = line;
@@ -35,7 +38,7 @@ export class Testbed {
   }
 
   /** Resolves when the client reaches the server. */
-  static async open(newSites: NewSites, path: Pick<Path, "line">, contender: Contender): Promise<Testbed> {
+  static async open(newSites: NewSites, path: EmulatedPath, contender: Contender): Promise<Testbed> {
     const sites = await newSites(1, ["line"]);
     await wireUp(sites, 1);
     // The path comes first, because a connection that has seen a shorter round trip remembers it.
@@ -84,7 +87,7 @@ export class Testbed {
 }
 
 /** Joins the sites, and returns the address that leads to the web server. */
-async function connect(sites: Sites, { line }: Pick<Path, "line">, contender: Contender): Promise<string> {
+async function connect(sites: Sites, { line }: EmulatedPath, contender: Contender): Promise<string> {
   if (contender.kind === "arctic") await arcticGateways(sites, contender.checkout).connect();
   else await plainRouters(sites).connect();
   if (contender.kind !== "kcptun") return addressOf(SERVER);
