@@ -61,7 +61,7 @@ cp -a '${tree}/.' '%{buildroot}'
 ${shared}
 if [ "$1" = 2 ]; then
   refuse_older ${release.version}
-  warn_if_before_0_8 "$(version_below "")"
+  warn_if_outdated "$(version_below "")"
   back_up
 fi
 

@@ -49,7 +49,7 @@ async function reports() {
   const answers = await askMembers(client, peers, (member) => member.getReport());
   return {
     problems: problemsOf({ peers, networks, access, rules: [], services: [] }).map(({ code }) => code),
-    outdated: [access.outdated_peers, access.peers_without_revocations],
+    outdated: access.outdated_peers,
     answers: answers.map(({ type }) => type),
     readiness: (await client.getReady()).checks,
     isConverged: (await client.getStatus()).converged,

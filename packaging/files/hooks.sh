@@ -51,12 +51,12 @@ back_up() {
   exit 1
 }
 
-# warn_if_before_0_8 INSTALLED: the upgrade continues, because the data of every release opens.
-warn_if_before_0_8() {
+# warn_if_outdated INSTALLED: the upgrade continues, because the data of every release opens.
+warn_if_outdated() {
   case $1 in
-    0.[0-7].*)
-      echo "arctic: this host has $1, and the new release works only with hosts that have 0.8 or later." >&2
-      echo "  If the cluster has other hosts: upgrade to 0.8 first, on each of them. Older hosts carry no traffic with this host." >&2
+    0.[0-8].*)
+      echo "arctic: this host has $1, and the new release works only with hosts that have 0.9 or later." >&2
+      echo "  If the cluster has other hosts: upgrade to 0.9 first, on each of them. Older hosts carry no traffic with this host." >&2
       echo "  This host keeps its data. Restart it after this upgrade, to end the processes and kernel rules that $1 has left." >&2
       ;;
   esac

@@ -25,7 +25,7 @@ case "${1:-install}" in
     step=first_start
     if [ -e /usr/lib/arctic ]; then
       refuse_older "$(version_below "$files")"
-      warn_if_before_0_8 "$(version_below "")"
+      warn_if_outdated "$(version_below "")"
       back_up
       step=start_again
     fi

@@ -226,7 +226,7 @@ it("an agent opens the state of 0.8, with its own address, rule for a host's id 
   const { at, json } = open("cluster-0.8");
   const { now, operator, plan, ...expected } = json("expected.json");
   travelTo(now);
-  const dataplane = startScriptedDataplane(at("dataplane.sock"), reportWith(["10.1.0.1/24"], { plan_level: 1 }));
+  const dataplane = startScriptedDataplane(at("dataplane.sock"), reportWith(["10.1.0.1/24"]));
   dataplane.devicePort = 51_830;
   onTestFinished(() => dataplane.close());
   const agent = await startTestAgent(at("roots.json"), {

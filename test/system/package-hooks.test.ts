@@ -54,17 +54,17 @@ describe("the package's installation", () => {
   };
 
   test.each([
-    ["upgrade", "0.7.0"],
+    ["upgrade", "0.8.0"],
     ["upgrade", "0.1.0"],
     ["install", "0.6.0"],
   ])("continues with a notice in an %s over %s", (action, version) => {
-    const { status, stderr } = preinst(action, version, "0.9.0");
+    const { status, stderr } = preinst(action, version, "0.10.0");
     expect(stderr).toContain(`this host has ${version}`);
-    expect(stderr).toContain("upgrade to 0.8 first");
+    expect(stderr).toContain("upgrade to 0.9 first");
     expect(status).toBe(0);
   });
 
-  test.each([[["install"]], [["upgrade", "0.8.0", "0.9.0"]], [["upgrade", "0.10.0", "0.11.0"]]])(
+  test.each([[["install"]], [["upgrade", "0.9.0", "0.10.0"]], [["upgrade", "0.10.0", "0.11.0"]]])(
     "is silent with the arguments %j",
     (args) => {
       expect(preinst(...args)).toMatchObject({ status: 0, stderr: "" });

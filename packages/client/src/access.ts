@@ -42,8 +42,6 @@ import {
 /** How often to sign again. Another operator may change the subject between the agent's request and our signature. */
 const SIGNING_TRIES = 5;
 const RETRY_MS = 25;
-/** The lowest level of an agent that accepts this client's records. */
-const SIGNING_LEVEL = 2;
 
 export function accessMethods(session: HttpSession, extra: CallHeaders) {
   const call = <N extends OperationName>(name: N, parts: Parts = {}, headers = extra) =>
@@ -66,7 +64,6 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
         const maySign = error instanceof ApiError && session.canSign && tries < SIGNING_TRIES;
         const sign = maySign ? signerFor(error.details) : undefined;
         if (sign === undefined) throw error;
-        requireSameRecords(error as ApiError);
         // Behind a load balancer, two agents may disagree until gossip has reached both.
         if (tries > 1) await sleep(backoffMs(tries, RETRY_MS));
         records = await session.decision(sign, headers);
@@ -319,24 +316,11 @@ export function accessMethods(session: HttpSession, extra: CallHeaders) {
   return { methods, approved };
 }
 
-/**
- * Throws ApiError if the agent that asks for signatures expects other records than this client signs. Approvals are the
- * same at every level.
- */
-function requireSameRecords({ endpoint, details }: ApiError): void {
-  const { level = 1, subject } = details as Partial<Asked>;
-  if (level >= SIGNING_LEVEL || subject?.startsWith("approval:")) return;
-  const message =
-    "nothing was changed, because this agent runs 0.8, and needs records that newer clients no longer sign: send the change to an upgraded agent, or upgrade this one";
-  throw new ApiError(endpoint, 409, "CONFLICT", message);
-}
-
 interface Asked {
   readonly subject: string;
   readonly after: string;
   readonly value?: object;
   readonly facts?: unknown;
-  readonly level?: number;
 }
 
 const just = (subject: Statement["subject"], value: object | undefined): Statement[] => [{ subject, value }];

@@ -69,7 +69,7 @@ export function createClient(options: ClientOptions) {
 interface UndoOptions {
   /**
    * The ids of others' deletions and restrictions that a write of a service may undo, or `all`. Any other such change is
-   * refused with `UNDOES_CHANGES`. A 0.8 agent refuses this option.
+   * refused with `UNDOES_CHANGES`.
    */
   readonly undo?: readonly string[] | undefined;
 }
@@ -297,8 +297,8 @@ function clientOver(session: HttpSession, extra: CallHeaders) {
      */
     deleteCredential: (clientId: ClientId, query: QueryOf<"deleteCredential"> = {}) => {
       const until = msFromRfc3339(query.decisions_until ?? "");
-      const sign = (by: Decider, { id, keeps_removals }: Readonly<Record<string, unknown>>) =>
-        until !== undefined && keeps_removals === true && query.removals !== "undo"
+      const sign = (by: Decider, { id }: Readonly<Record<string, unknown>>) =>
+        until !== undefined && query.removals !== "undo"
           ? revokeKeepingRemovals(by, idToRevoke(clientId, id), "revoked by an operator", until)
           : revoke(by, idToRevoke(clientId, id), "revoked by an operator", until);
       return decided("deleteCredential", { params: { client_id: clientId }, query }, sign);

@@ -24,7 +24,7 @@ export {
 export { lineagesOf } from "./history/lineages.ts";
 export { rollbackPlan } from "./history/rollback-plan.ts";
 export { type Described, sentenceOf } from "./history/sentences.ts";
-export { serviceClosings, undoAfter } from "./history/service-closings.ts";
+export { serviceClosings } from "./history/service-closings.ts";
 export {
   addressesByGateway,
   faultsOfDomain,
@@ -105,7 +105,6 @@ export {
   traceBothEnds,
   UNTRACED_HOP,
 } from "./queries/trace.ts";
-export { withDetail, withDetailOnly } from "./records/fault-detail.ts";
 export type { ServiceTerms } from "./records/service-openings.ts";
 export {
   accessIn,

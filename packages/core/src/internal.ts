@@ -8,7 +8,7 @@ export { fieldsOf, signedPartsOf } from "./access/fields/table.ts";
 export { hostSelectedBy, selectorOfFormer, selectorOfPeer } from "./access/gateway-selectors.ts";
 export { connectedLans, ownAddressesIn } from "./access/gateways.ts";
 export type { HostPorts } from "./access/grants.ts";
-export { ignoresExceptions, LEVEL_FIELDS } from "./access/level.ts";
+export { LEVEL_FIELDS, REQUIRED_BY_LAST_RELEASE } from "./access/level.ts";
 export { networksHiddenAt } from "./access/obstacles.ts";
 export { POLICY_FIELDS, type PolicyType } from "./access/policy.ts";
 export { endOfRule, mapSelectors, markedServer, type Selectors, selectorsOf, serverMarkedBy } from "./access/rules.ts";

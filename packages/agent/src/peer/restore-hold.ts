@@ -38,7 +38,7 @@ const QUIET_MS = 3_000;
 const LATEST_MS = 60_000;
 /** A request that arrives this soon after the start waits for the members, instead of being refused. */
 const PATIENCE_MS = 15_000;
-/** A call between members. Every other answer, such as the error of a 0.8 member, means that the member is not held. */
+/** A call between members. Every other answer means that the member is not held. */
 const QUESTION = '{"question":"is_restored"}';
 const IS_RESTORED = '{"is_restored":true}';
 

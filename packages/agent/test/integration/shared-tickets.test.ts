@@ -149,21 +149,21 @@ it("keeps a ticket ended if a recovery undoes its withdrawal", async () => {
   expect((await founder.listTickets()).tickets).toEqual([]);
 });
 
-it("a host from before 0.8 that joins is a failing problem, and carries no network", async () => {
+it("a host from before 0.9 that joins is a failing problem, and carries no network", async () => {
   const identity = newIdentity();
   const { records, invited_by } = await redeem(await ticketFor(1), identity);
   const { driver } = await linked(identity, records);
   const { body } = driver.node.registry.get("peer", invited_by, invited_by) as LiveRecord;
-  const older = { ...body, name: "older", addresses: [], level: null, features: ["access", "changes", "hosts"] };
+  const older = { ...body, name: "older", addresses: [], level: null, features: ["access", "hosts", "host-ids"] };
   await until(
     "the member can write",
     () => !driver.feed({ type: "write", kind: "peer", id: identity.peerId, body: older }).rejection,
   );
   await until("the record arrives", async () => (await founder.allPeers()).some(({ name }) => name === "older"));
   const network = await founder.putNetwork("older", { cidr: "10.7.0.0/24", peer_ids: [identity.peerId] });
-  expect(network.problem).toContain("upgrade it to 0.8 first");
+  expect(network.problem).toContain("upgrade it to 0.9 first");
   const { problems } = await founder.getOverview();
   expect(problems.filter(({ severity }) => severity === "failing")).toMatchObject([
-    { code: "peers_outdated", severity: "failing", text: expect.stringContaining("upgrade to 0.8 first") },
+    { code: "peers_outdated", severity: "failing", text: expect.stringContaining("upgrade to 0.9 first") },
   ]);
 });

@@ -2,7 +2,6 @@ import { ApiError, type Client, ConnectionError, type Peer, type Service } from 
 import { changesOf, titleOf } from "@arctic/controlplane";
 import type { License } from "@arctic/core";
 import { observeAccess } from "../access/observe.ts";
-import { undoing } from "../history/undo.ts";
 import { EXIT, Failure } from "../host/failure.ts";
 import { bootstrapHost, explainOwnLicense } from "../session/bootstrap.ts";
 import { failureFromClient } from "../session/client-failure.ts";
@@ -162,19 +161,13 @@ class PlanRunner {
         const { service } = step;
         const ids = { source: this.#idOf(service.source_peer), target: this.#idOf(service.target_peer) };
         const client = await this.#ownerClient(service.source_peer);
-        await undoing(this.#options.undo, (options) =>
-          client.ifNew().createService(serviceBody(service, ids), options),
-        );
+        await client.ifNew().createService(serviceBody(service, ids), { undo: this.#options.undo });
         return;
       }
       case "update_service": {
         const client = await this.#ownerClient(step.service.source_peer);
-        const { follows_rules, ...change } = serviceChange(step.service, this.#idOf(step.service.target_peer));
-        // A 0.8 source peer refuses this field, so send it only if it changes.
-        const rules = follows_rules === step.current.follows_rules ? {} : { follows_rules };
-        await undoing(this.#options.undo, (options) =>
-          client.ifMatch(step.current.etag).updateService(step.id, { ...change, ...rules }, options),
-        );
+        const change = serviceChange(step.service, this.#idOf(step.service.target_peer));
+        await client.ifMatch(step.current.etag).updateService(step.id, change, { undo: this.#options.undo });
         return;
       }
       case "delete_service": {

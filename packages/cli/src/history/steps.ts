@@ -14,7 +14,6 @@ import { EXIT, Failure } from "../host/failure.ts";
 import { failureFromClient } from "../session/client-failure.ts";
 import { say } from "../view/output.ts";
 import { oneLine } from "../view/table.ts";
-import { undoing } from "./undo.ts";
 
 export interface Outcome {
   readonly done: readonly string[];
@@ -77,9 +76,7 @@ function send(client: Client, step: Step, undo: readonly string[]): Promise<unkn
   const { id, body } = requestOf(step);
   if (type === "peer") return client.updatePeer(id as Peer["id"], body as UpdatePeer);
   if (body === undefined) return client.deleteService(id as Service["id"]);
-  return undoing(undo, (options) =>
-    present === undefined
-      ? client.ifNew().createService(body as CreateService, options)
-      : client.updateService(id as Service["id"], body as UpdateService, options),
-  );
+  return present === undefined
+    ? client.ifNew().createService(body as CreateService, { undo })
+    : client.updateService(id as Service["id"], body as UpdateService, { undo });
 }

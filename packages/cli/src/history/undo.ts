@@ -1,8 +1,8 @@
 /** Lets a command undo somebody's change only if the operator names that change. */
 
-import { ApiError, type ClientAuth, type UndoneChange } from "@arctic/client";
+import type { ClientAuth, UndoneChange } from "@arctic/client";
 import { countText } from "@arctic/client/portable";
-import { ALL_CHANGES, idsOf, undoAfter, undoneText, unnamed } from "@arctic/controlplane";
+import { ALL_CHANGES, idsOf, undoneText, unnamed } from "@arctic/controlplane";
 import * as Flags from "@oclif/core/flags";
 import { EXIT, Failure } from "../host/failure.ts";
 import { confirm } from "../host/prompt.ts";
@@ -55,20 +55,6 @@ export async function confirmUndoing(
     });
   await confirm(`Undo ${countText(open.length, "change")} that you did not name?`, flags);
   return [...named, ...idsOf(open)];
-}
-
-/** Sends a write of a service. If the source peer refuses it for changes that the operator has named, sends it again with their ids. */
-export async function undoing<T>(
-  named: readonly string[],
-  send: (options: { undo?: string[] }) => Promise<T>,
-): Promise<T> {
-  try {
-    return await send({});
-  } catch (error) {
-    const undo = error instanceof ApiError ? undoAfter(error, named) : undefined;
-    if (undo === undefined) throw error;
-    return send({ undo });
-  }
 }
 
 export function undoneLines(undone: readonly UndoneChange[]): string[] {

@@ -170,7 +170,7 @@ function hostRefusals(older: Side, younger: Side, hosts: readonly Peer[]): strin
     ...[...older.peers, ...hosts]
       .filter(({ is_down, is_agent_down }) => is_down === true || is_agent_down === true)
       .map(({ id, name }) => `${name || id} is down: start it, or revoke it with arctic peers delete`),
-    ...outdated.map(({ name }) => `${name} is too old to merge: upgrade it to 0.8 first`),
+    ...outdated.map(({ name }) => `${name} is too old to merge: upgrade it to 0.9 first`),
     ...hosts.flatMap(({ id, name, is_follower }) => {
       if (is_follower === true)
         return `${name} runs no agent, so it cannot be moved: revoke it, and add it again later`;

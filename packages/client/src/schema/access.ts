@@ -15,9 +15,6 @@ const accessSchema = z.object({
   requires_approval: z.boolean(),
   /** The members that are too old to carry traffic. */
   outdated_peers: z.array(z.object({ peer_id: peerId, name: z.string() })),
-  /** Always empty. The CLI of 0.8 takes an agent without these two fields for an older release. */
-  peers_without_revocations: z.array(z.object({ peer_id: peerId, name: z.string() })),
-  peers_without_change_sets: z.array(z.object({ peer_id: peerId, name: z.string() })),
   /** The groups of people who sign in, if there are any and the caller has the scope `access.read`. Rules may name them. */
   delegated_groups: z.array(z.string()).optional(),
   /** The groups that rules name and that have no member, if the caller has the scope `access.read`. */

@@ -93,7 +93,7 @@ function untilFirstRefusal(given: unknown, context: z.RefinementCtx): unknown {
 export const policyChangesSchema = z.preprocess(untilFirstRefusal, z.array(policyChangeSchema).max(MAX_CHANGES));
 
 const undoneChangeSchema = z.object({
-  /** The change's id in the history. An agent of 0.8 sends none. */
+  /** The change's id in the history. */
   id: z.string().optional(),
   /** The id of the command that made the change. */
   batch_id: z.string().optional(),
@@ -120,8 +120,6 @@ const effectsSchema = z.object({
   /** The devices that can connect now, but not afterwards. `person` is the owner of an enrolled device. */
   locked_out: z.array(z.object({ device: z.string(), person: z.string().optional() })),
   outdated_files: z.array(z.object({ device: z.string(), reason: z.string() })),
-  /** Always empty. The client of 0.8 refuses a reply without this field. */
-  refusing_gateways: z.array(z.object({ gateway: z.string(), rule: z.string(), reason: z.string() })),
   /** A sentence for each route of another program that gains or loses traffic, for each gateway that becomes unreachable, and for the routes that a LAN's router needs. */
   rerouted: z
     .array(
@@ -180,8 +178,6 @@ export const changeSetOperations = {
       joining,
       /** The services that the caller will change or delete before it applies the set. */
       services: z.array(z.unknown()).max(MAX_CHANGES).pipe(z.array(plannedServiceSchema)).optional(),
-      /** Has no effect. The CLI of 0.8 sends it. */
-      revision: instant.optional(),
     }),
   },
 } as const satisfies Record<string, Operation>;

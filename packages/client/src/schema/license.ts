@@ -20,8 +20,6 @@ export const licenseReplySchema = z.object({
   days_left: z.int(),
   /** SHA-256 of the document, base64url. */
   hash: z.string(),
-  /** Always true. Without this field, the CLI of 0.8 refuses to install some licenses. */
-  keeps_removals: z.boolean(),
 });
 export type LicenseReply = z.infer<typeof licenseReplySchema>;
 

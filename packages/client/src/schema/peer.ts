@@ -48,7 +48,7 @@ const peerSchema = z.object({
   /**
    * The addresses that an operator has set. The others in `addresses` are detected or observed, and change by themselves.
    */
-  fixed_addresses: z.array(z.string()).default([]),
+  fixed_addresses: z.array(z.string()),
   api_access: apiAccess,
   entry: roleClaimSchema.optional(),
   /** Whether the peer relays traffic between members that cannot reach each other. */
@@ -81,7 +81,7 @@ const peerSchema = z.object({
   /** The sentences of `faults`. */
   problems: z.array(z.string()),
   /** The faults on the peer's host and paths, as the peer last reported them. */
-  faults: faults.default([]),
+  faults: faults,
   last_seen_at: instant.optional(),
   /** The credential that revoked the peer, or `license`. */
   revoked_by: z.string().optional(),

@@ -73,11 +73,11 @@ const serviceSchema = z.object({
   interface_parent: z.string().optional(),
   fully_transparent: z.boolean(),
   /** Whether the rules decide between named networks and devices. If false, the service opens all ports of its routes. */
-  follows_rules: z.boolean().default(false),
+  follows_rules: z.boolean(),
   /** What the service opens beyond the rules, one line for each pair of networks. */
-  opens: z.array(z.string()).default([]),
+  opens: z.array(z.string()),
   /** The connections of rules that end, because the service leads them to a gateway that does not have their server. */
-  closes: z.array(z.string()).default([]),
+  closes: z.array(z.string()),
   /** The limit for each direction. 0 means no limit. */
   bandwidth_limit_mbps: z.int().min(0),
   routes: z.array(routeSchema),

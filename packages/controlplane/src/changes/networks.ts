@@ -13,10 +13,9 @@ import {
   type Rule,
   withNames,
 } from "@arctic/core/access";
-import { hostSelectedBy, ignoresExceptions, selectorOfPeer, selectorsOf } from "@arctic/core/internal";
+import { hostSelectedBy, selectorOfPeer, selectorsOf } from "@arctic/core/internal";
 import { fieldRefusal, Refusal } from "../base/refusal.ts";
 import { contentOf } from "../history/copies.ts";
-import { shortNames } from "../plan/effect-text.ts";
 import { type Edit, itemsAfter, untouched } from "../resources/draft.ts";
 import { type Requested, signedPartOf, withTargets } from "./items.ts";
 import { type ChangeScene, checkAddresses, type Planned } from "./planned.ts";
@@ -109,7 +108,6 @@ export function planRules(
       ...valueOfRule({ ...change.value, except, opens_gateways }),
       proxy: change.value.proxy === false ? false : undefined,
     };
-    if (value.except !== undefined && before?.except === undefined) requireExceptions(scene, name);
     const serversIn = (one: Access) => except?.filter((selector) => one.select(selector).isServer);
     const signedBefore = before && signedPartOf(withNames(before, namesBefore));
     const isWritten =
@@ -123,14 +121,6 @@ export function planRules(
     const facts = { typed, opens_gateways, except, excepted_servers: serversIn(access) };
     return { change, before, after: { ...value, name }, facts: isWritten ? facts : undefined };
   });
-}
-
-/** Throws Refusal while a member would ignore the rule. Any agent may become a gateway, or accept edits of what the rule names. */
-function requireExceptions({ peer }: ChangeScene, rule: string): void {
-  const older = peer.otherAgents().filter(({ peerId }) => ignoresExceptions(peer.bodyOf(peerId)));
-  if (older.length === 0) return;
-  const names = shortNames(older.map(({ peerId }) => peer.nameOf(peerId)));
-  throw new Refusal("CONFLICT", `the rule ${rule} has exceptions, which 0.8 cannot enforce: first upgrade ${names}`);
 }
 
 /** Maps each gateway's name among the selectors to the selector with its id. */

@@ -4,7 +4,6 @@ import { setSizeOf, statementsOf, statementsOfSet } from "@arctic/client/interna
 import type { SigningFacts, Statement } from "@arctic/client/signing";
 import { LIMITS, type SignedRecord } from "@arctic/core";
 import { policyBody, policySubjectOf, type Subject } from "@arctic/core/access";
-import { isShadow } from "@arctic/core/internal";
 import { jsonBytesOf } from "../base/json-body.ts";
 import { Refusal } from "../base/refusal.ts";
 import type { RecordView } from "../records/view.ts";
@@ -52,7 +51,7 @@ function factsOf(peer: RecordView, planned: Planned, keptKeys: ReadonlySet<strin
 
 /**
  * Returns the first subject whose statement has no record. Peers wait for as many records as a set names, so a set is stored
- * whole, and may have no further records except shadows.
+ * whole, and may have no further records.
  */
 export function firstMismatch(
   peer: RecordView,
@@ -63,9 +62,8 @@ export function firstMismatch(
   const [first] = records;
   const isOfSet = (record: SignedRecord & { readonly set_size?: unknown }) =>
     record.owner === first?.owner && record.version === first.version && record.set_size === setSize;
-  const meant = records.filter((record) => !isShadow(record));
-  if (meant.length !== groups.flat().length || !records.every(isOfSet)) return "the policy";
-  const byTarget = Map.groupBy(meant, ({ id }) => targetOf(policySubjectOf(id)));
+  if (records.length !== groups.flat().length || !records.every(isOfSet)) return "the policy";
+  const byTarget = Map.groupBy(records, ({ id }) => targetOf(policySubjectOf(id)));
   for (const group of groups) {
     const candidates = group.flatMap(({ subject }) => byTarget.get(targetOf(subject)) ?? []);
     const missing = group[recordsFor(peer, group, candidates).length];

@@ -2,7 +2,7 @@
 
 import { valueOfDefaults } from "@arctic/client/schema";
 import type { PeerId } from "@arctic/core";
-import { DEVICE_DEFAULTS, deviceVersionsIn, LEVEL, levelOf, type Policy } from "@arctic/core/access";
+import { DEVICE_DEFAULTS, deviceVersionsIn, type Policy } from "@arctic/core/access";
 import { Refusal } from "../base/refusal.ts";
 import { inheritedRules } from "../checks/address-reuse.ts";
 import { capacityRefusal } from "../checks/capacity.ts";
@@ -54,10 +54,7 @@ export function validateChanges(scene: ChangeScene, changes: readonly Requested[
   for (const refusals of [refusalsIn(draft), inheritedRules(draft, versions)])
     for (const { code, message, field } of refusals)
       throw new Refusal(code, message, field && { issues: [{ path: field, message }] });
-  const tooLarge = capacityRefusal(draft, policy.access, (id) => {
-    const body = peer.bodyOf(id);
-    return { name: peer.nameOf(id), level: body === undefined ? LEVEL : levelOf(body) };
-  });
+  const tooLarge = capacityRefusal(draft, policy.access, (id) => peer.nameOf(id));
   if (tooLarge !== undefined) throw new Refusal("INVALID_REQUEST", tooLarge);
   const opening = unnamedAddressRefusal(draft, carryingServices(scene), policy);
   if (opening !== undefined) throw new Refusal("CONFLICT", opening);

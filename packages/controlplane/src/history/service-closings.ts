@@ -4,7 +4,7 @@ import type { Settings } from "@arctic/client/portable";
 import type { Change, RouteInput, UndoneChange } from "@arctic/client/schema";
 import { Access } from "@arctic/core/access";
 import type { Step } from "../plan/planner.ts";
-import { closingsUndoneBy, idsOf, type Requester, undoneFrom, unnamed } from "./closings.ts";
+import { closingsUndoneBy, type Requester, undoneFrom } from "./closings.ts";
 
 /**
  * Returns the closings that a step about a service undoes. A service that is created again has a new id, so the history of an
@@ -41,17 +41,4 @@ function isSameService(one: Settings, other: Settings): boolean {
     (routes as readonly RouteInput[]).map(({ source_cidr, dest_cidr }) => `${source_cidr} ${dest_cidr}`);
   const routes = new Set(routesOf(one));
   return routesOf(other).some((route) => routes.has(route));
-}
-
-/**
- * Returns the ids with which to repeat a refused write of a service, or `undefined` unless the operator has named all that the
- * write undoes. A 0.8 source peer refuses a write that has `undo`, so a plan first sends each write without it.
- */
-export function undoAfter(
-  refusal: { readonly code: string; readonly details?: unknown },
-  named: readonly string[],
-): string[] | undefined {
-  if (refusal.code !== "UNDOES_CHANGES") return undefined;
-  const { undoes } = refusal.details as { readonly undoes: UndoneChange[] };
-  return unnamed(undoes, named).length === 0 ? idsOf(undoes) : undefined;
 }

@@ -241,7 +241,7 @@ function refusalOf(source: PlanSource, role: "entry" | "exit", other: PeerId): s
   if (standing !== "member") return `the ${end} peer ${other} is not a member of this cluster`;
   const body = peerBody(source, other);
   if (body === undefined) return `the record of the ${end} peer ${other} has not arrived yet`;
-  if (isOutdated(body)) return `the ${end} peer ${body.name} is too old to carry traffic: upgrade it to 0.8 first`;
+  if (isOutdated(body)) return `the ${end} peer ${body.name} is too old to carry traffic: upgrade it to 0.9 first`;
   if (body.pegasus === undefined && body.tunnel === undefined) {
     return `the ${end} peer ${body.name} runs no data plane: start arctic-dataplane there`;
   }

@@ -38,7 +38,6 @@ export const NO_EFFECTS: ChangeEffects = {
   broken: [],
   locked_out: [],
   outdated_files: [],
-  refusing_gateways: [],
 };
 
 /** In a preview, this id stands for a host that has no ticket yet. */
@@ -87,7 +86,6 @@ export function effects(present: State, after: State, surroundings: Surroundings
     broken: brokenRules(was.access, is.access, after),
     locked_out: lockedOut(before, after, surroundings),
     outdated_files: added(outdatedFilesIn?.(before), outdatedFilesIn?.(after)),
-    refusing_gateways: [],
   };
 }
 

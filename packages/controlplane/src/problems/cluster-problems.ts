@@ -12,7 +12,6 @@ import type {
   Service,
 } from "@arctic/client/schema";
 import { type Fault, fault, faultKey } from "@arctic/core/faults";
-import { withDetail } from "../records/fault-detail.ts";
 import { entryOf } from "./catalog.ts";
 import {
   CLUSTER,
@@ -166,7 +165,7 @@ function silentPeers({ silent = [] }: ClusterView): ProblemWithCauses[] {
   return silent.flatMap(({ peer, reason, needsOperator }) => {
     if (peer.is_down === true || peer.is_unknown === true) return [];
     const found = needsOperator ? fault("peer_not_asked") : fault("peer_silent", { error: reason });
-    return problemOf(ofPeer(peer), withDetail(found), { explainedBy: [hostKey(peer.id)] });
+    return problemOf(ofPeer(peer), found, { explainedBy: [hostKey(peer.id)] });
   });
 }
 

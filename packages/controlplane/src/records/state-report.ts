@@ -6,9 +6,9 @@
 import { faults } from "@arctic/client/schema";
 import type { KindDefinition, PeerId, PeerView } from "@arctic/core";
 import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { REQUIRED_BY_LAST_RELEASE } from "@arctic/core/internal";
 import * as z from "zod";
 import { jsonBytesOf } from "../base/json-body.ts";
-import { withDetail, withDetailOnly } from "./fault-detail.ts";
 
 export const STATE_REPORT = "app.states";
 
@@ -27,8 +27,6 @@ const stateReportSchema = z.object({
   exceptions: z.array(endStateSchema.extend({ services: z.array(z.string()) })),
   /** Peers whose agent is down while their data plane still answers. */
   without_agent: z.array(z.string()),
-  /** Always empty. A host of level 1 refuses a report without this field. */
-  problems: z.array(z.string()),
   faults: faults.optional(),
   /**
    * The best state of the paths into each of the host's networks, keyed by the network's first name.
@@ -108,7 +106,7 @@ export function stateReportOf(
   withoutAgent: readonly string[],
   { faults, networks }: Pick<StateReport, "faults" | "networks"> = {},
 ): StateReport {
-  const site = { ...(faults && { faults: fittedFaults(faults.map(withDetailOnly)) }), ...(networks && { networks }) };
+  const site = { ...(faults && { faults: fittedFaults(faults) }), ...(networks && { networks }) };
   const ids = [...stateById.keys()].sort();
   const reportWith = (stateOf: (state: EndState) => EndState): StateReport => {
     const groups = Map.groupBy(ids, (id) => JSON.stringify(stateOf(stateById.get(id) as EndState)));
@@ -118,7 +116,7 @@ export function stateReportOf(
       usual: usual === undefined ? { state: "unknown" } : JSON.parse(usual[0]),
       exceptions: others.map(([state, group]) => ({ ...JSON.parse(state), services: group.map(shortId) })),
       without_agent: withoutAgent.slice(0, MAX_WITHOUT_AGENT),
-      problems: [],
+      ...REQUIRED_BY_LAST_RELEASE.stateReport,
       ...site,
     };
   };
@@ -126,7 +124,7 @@ export function stateReportOf(
     state,
     reason: reason?.slice(0, MAX_REASON_CHARS).toWellFormed(),
   }));
-  if (fits(whole)) return withAllFacts(whole, faults ?? []);
+  if (fits(whole)) return whole;
   const reason = "too many services have faults: arctic doctor lists them";
   const short = reportWith(({ state }) => (state === "active" ? { state } : { state, reason }));
   return fits(short) ? short : reportWith(() => ({ state: "degraded", reason }));
@@ -134,17 +132,6 @@ export function stateReportOf(
 
 function fits(report: StateReport): boolean {
   return jsonBytesOf(report) <= MAX_REPORT_BYTES;
-}
-
-/**
- * Restores the faults' typed facts if the report has room for them, and if no fault was cut or left out. The facts then
- * displace nothing, and they change only together with the sentences that the report already holds.
- */
-function withAllFacts(report: StateReport, faults: readonly Fault[]): StateReport {
-  const isUncut = JSON.stringify(report.faults) === JSON.stringify(faults.map(withDetailOnly));
-  const isText = faults.every(({ facts }) => Object.values(facts).every((text) => text.isWellFormed()));
-  const complete = { ...report, faults: [...faults] };
-  return isUncut && isText && fits(complete) ? complete : report;
 }
 
 /** Returns the faults that fit into half a record. If some are left out, a final fault says how many. */
@@ -166,7 +153,7 @@ function fittedFaults(all: readonly Fault[]): Fault[] {
     });
   if (fitting.length === all.length) return fitting;
   const rest = fault("reported", { omitted: String(all.length - fitting.length) });
-  return [...fitting, withDetailOnly(withDetail(rest))];
+  return [...fitting, rest];
 }
 
 /** Returns the state that a peer's report gives to one of its services. */

@@ -30,7 +30,6 @@ import { hasNames } from "../names/resolver-users.ts";
 import { clientNames } from "../records/client-names.ts";
 import { announcedKeysOf } from "../records/device-service.ts";
 import { gatewaysWithoutKey, isMember } from "../records/failover-state.ts";
-import { withDetail } from "../records/fault-detail.ts";
 import { diversionsOf } from "../records/service-diversions.ts";
 import type { RecordView } from "../records/view.ts";
 
@@ -56,8 +55,7 @@ export function ruleFrom({ peer, gateways, invited, now }: RuleScene, rule: Rule
   const isInvited = (name: string) => access.select(name).networks[0]?.peer_ids.every((id) => invited.has(id));
   const faults = found
     .filter(({ facts }) => facts.network === undefined || !isInvited(facts.network))
-    .slice(0, MAX_FAULTS)
-    .map(withDetail);
+    .slice(0, MAX_FAULTS);
   const problem = found.length === 0 ? undefined : obstacleTexts(found).join("; ");
   return { ...(rule as Rule), is_expired, etag: etagFor(peer.policy, rule), ...(problem && { problem }), faults };
 }
@@ -87,7 +85,7 @@ export function deviceFrom(peer: RecordView, device: AnyDevice & Authored, now: 
     person: device.person && ownerFrom(device.person),
     // The lease of an enrolled device changes with each renewal, and must not fail a deletion.
     etag: device.person === undefined ? etagFor(peer.policy, device) : etagOf(device.public_key),
-    faults: faults.map(withDetail),
+    faults,
     problem: faults[0] && faultText(faults[0]),
   };
 }

@@ -85,23 +85,17 @@ test("an entry and its exit carry exactly what the rules allow, and only from th
   );
 });
 
-function refusalFor(networks: Network[], before: Rule[], after: Rule, level: number) {
+function refusalFor(networks: Network[], before: Rule[], after: Rule) {
   const access = new Access(networks, before);
   const present = { networks, devices: [], rules: before, servers: [], domains: [], access };
   const edits = { networks: [], devices: [], servers: [], domains: [], rules: [{ before: before[0], after }] };
   const draft = { ...edits, present: { ...present, clusterDomain: "", deviceRange: undefined }, reportedLans: [] };
-  return capacityRefusal(draft, access, (peer) => ({ name: peer === HUB ? "hq" : "branch", level }));
+  return capacityRefusal(draft, access, (peer) => (peer === HUB ? "hq" : "branch"));
 }
 
 test("a rule is refused if a gateway would have too many paths, unless it shrinks them", () => {
   const networks = [...times(120, (at) => lan(at, [HUB])), ...times(200, (at) => lan(200 + at, [peerAt(1 + at)]))];
-  expect(refusalFor(networks, [], EVERYBODY, 2)).toMatch(/^hq would have 24200 paths/);
-  expect(refusalFor(networks, [], { ...EVERYBODY, to: ["lan1"] }, 2)).toBeUndefined();
-  expect(refusalFor(networks, [EVERYBODY], { ...EVERYBODY, ports: ["tcp/443"] }, 2)).toBeUndefined();
-});
-
-test("a rule with too many pairs is refused while its gateway runs 0.8", () => {
-  const networks = times(340, (at) => laptop(at, peerAt(at % 2))).flatMap(networksOfDevice);
-  expect(refusalFor(networks, [], EVERYBODY, 1)).toMatch(/^hq runs 0\.8, .* 57800 pairs/);
-  expect(refusalFor(networks, [], EVERYBODY, 2)).toBeUndefined();
+  expect(refusalFor(networks, [], EVERYBODY)).toMatch(/^hq would have 24200 paths/);
+  expect(refusalFor(networks, [], { ...EVERYBODY, to: ["lan1"] })).toBeUndefined();
+  expect(refusalFor(networks, [EVERYBODY], { ...EVERYBODY, ports: ["tcp/443"] })).toBeUndefined();
 });

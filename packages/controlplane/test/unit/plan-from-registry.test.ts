@@ -274,7 +274,7 @@ describe("a metered site", () => {
   });
 });
 
-describe("a host from before 0.8", () => {
+describe("a host from before 0.9", () => {
   const planBeside = (change: object) =>
     planWith([service(self, ID_1, target.peerId), service(target, ID_2, self.peerId)], {
       peerRecord: () => peerRecord(target, "target", { level: undefined, is_relay: true, ...change }),
@@ -284,16 +284,17 @@ describe("a host from before 0.8", () => {
   it.each([
     { agent_version: "0.2.0" },
     { agent_version: "0.7.0", features: ["access", "names", "devices", "revocations", "changes", "hosts", "gateway"] },
+    { agent_version: "0.8.0", features: ["host-ids"] },
   ])("gets no link and no tunnel, and its services refuse traffic in both directions: $agent_version", (change) => {
     const { peers, services } = planBeside(change);
     expect(peers).toEqual([]);
     expect(services.map(({ refuse }) => refuse)).toEqual(
-      Array(2).fill(expect.stringContaining("upgrade it to 0.8 first")),
+      Array(2).fill(expect.stringContaining("upgrade it to 0.9 first")),
     );
   });
 
-  it("carries traffic once it runs 0.8", () => {
-    const { peers, services } = planBeside({ agent_version: "0.8.0", features: ["host-ids"] });
+  it("carries traffic once it runs 0.9", () => {
+    const { peers, services } = planBeside({ agent_version: "0.9.0", level: 2 });
     expect(peers).toMatchObject([{ peer_id: target.peerId, is_relay: true }]);
     expect(services.map(({ refuse }) => refuse)).toEqual([undefined, undefined]);
   });

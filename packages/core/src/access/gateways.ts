@@ -12,7 +12,7 @@ import {
 import { type FactsOf, type Fault, fault, faultText, knownAdvice } from "../faults/fault.ts";
 import type { PeerId } from "../identity/id.ts";
 import type { PeerBody } from "../kinds/peer.ts";
-import { ignoresExceptions, isFollower, isOutdated } from "./level.ts";
+import { isFollower, isOutdated } from "./level.ts";
 import type { Network } from "./networks.ts";
 import type { Site } from "./sites.ts";
 
@@ -27,8 +27,6 @@ export interface Gateway {
   readonly isAwaited?: boolean;
   /** True if other peers see the gateway at an address that it does not have. */
   readonly isBehindNat?: boolean;
-  /** True if the gateway runs 0.8, which ignores a rule that has exceptions. */
-  readonly ignoresExceptions?: boolean;
   /** What the host's owner allows. Absent until the gateway has reported on its site. */
   readonly exit_policy?:
     | {
@@ -98,7 +96,6 @@ function gatewayFrom(peer: PeerId, { body, hasEnded, report }: GatewayRecords): 
   const gateway = {
     name,
     ...(announcedBy(body).some((cidr) => !own.has(withoutLength(cidr))) && { isBehindNat: true }),
-    ...(ignoresExceptions(body) && { ignoresExceptions: true }),
     exit_policy: report?.exit_policy,
     routes: report?.routes,
     links,

@@ -30,7 +30,6 @@ export function faultsOfRule(given: Rule, access: Access, gateways: Gateways): F
   if (clients.length === 0) return [fault("rule_matches_nothing", { cause: "one_gateway" })];
   const faults = [
     ...[clients, servers].flatMap((side) => unusable(side, gateways)),
-    ...(given.except ? olderGateways([...clients, ...servers], gateways) : []),
     ...awaitedGateways(rule, access),
     ...closedGateways(given, rule, access, gateways),
     ...hiddenTargets(rule, clients, access),
@@ -62,13 +61,6 @@ function unusable(side: readonly Site[], gateways: Gateways): Fault[] {
     if (first === undefined || reasons.includes(undefined)) return [];
     return { code: "rule_network_unusable", facts: { ...first.facts, network: network.name } };
   });
-}
-
-function olderGateways(networks: readonly Site[], gateways: Gateways): Fault[] {
-  return [...new Set(networks.flatMap(({ peer_ids }) => peer_ids))]
-    .map(gateways)
-    .filter(({ ignoresExceptions }) => ignoresExceptions)
-    .map(({ name }) => fault("rule_matches_nothing", { cause: "exceptions_ignored", gateway: name }));
 }
 
 /** Reports targets whose addresses also exist at the clients' site. Traffic to those addresses stays at that site. */

@@ -42,7 +42,7 @@ export const CLUSTER_FAULTS = {
   versions_differ: ({ versions }: Facts<"versions">) =>
     `the peers run different versions (${versions}): upgrade the older ones`,
   peers_outdated: ({ peers }: Facts<"peers">) =>
-    `Arctic on ${peers} is too old to enforce expiries and removals, so no traffic enters or leaves there: upgrade to 0.8 first`,
+    `Arctic on ${peers} is too old to enforce the rules, so no traffic enters or leaves there: upgrade to 0.9 first`,
   approvals_off: () =>
     advice(
       "root on any member can create a service into every site",

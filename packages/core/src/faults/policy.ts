@@ -45,7 +45,7 @@ const GATEWAY_UNUSABLE = {
   gateway_awaited: ({ gateway }: Gateway) => `the gateway ${gateway} has not joined yet`,
   gateway_without_agent: ({ gateway }: Gateway) => `the gateway ${gateway} runs no agent: ${NAME_ANOTHER}`,
   gateway_outdated: ({ gateway }: Gateway) =>
-    `the gateway ${gateway} is too old to carry traffic: upgrade it to 0.8 first`,
+    `the gateway ${gateway} is too old to carry traffic: upgrade it to 0.9 first`,
   /** An application has built its own `Gateway`, and has described the problem in its own words. */
   gateway_unusable: ({ problem }: Facts<"problem">) => problem,
 };
@@ -151,8 +151,6 @@ export const POLICY_FAULTS = {
     from_gateway: faulty("from_gateway"),
     from_internet: faulty("from_internet"),
     exception_lost: faulty("exception_lost"),
-    exceptions_ignored: ({ gateway }: Gateway) =>
-      `it allows nothing at ${gateway}, which runs 0.8 and ignores a rule that has exceptions: upgrade that host`,
     two_families: () =>
       "it has only IPv4 on one side and only IPv6 on the other: use networks of the same address family on both sides",
     one_gateway: () =>

@@ -18,11 +18,10 @@ import {
   type Step,
   stateOf,
   stepsBeforePolicy,
-  undoAfter,
   withGrantMark,
   withMembers,
 } from "@arctic/controlplane";
-import { RequestError, readPages, request, unchangedSince } from "../api/request.ts";
+import { readPages, request, unchangedSince } from "../api/request.ts";
 import type { Question } from "../parts/confirm.tsx";
 import { timeText } from "../parts/format.ts";
 import { readPolicy } from "../state/cluster.ts";
@@ -69,10 +68,9 @@ export async function rollbackTo(entryId: string): Promise<Question> {
     const undo = entries.map(({ id }) => id);
     const body = { changes: set, undo };
     const first = stepsBeforePolicy(steps);
-    for (const step of first) await sendUndoing(step, batch, undo);
+    for (const step of first) await send(step, batch, undo);
     if (set.length > 0) await request("POST", "/v1/access/changes", { headers: { "x-arctic-batch": batch }, body });
-    for (const step of steps.filter((one) => !isPolicyStep(one) && !first.includes(one)))
-      await sendUndoing(step, batch, undo);
+    for (const step of steps.filter((one) => !isPolicyStep(one) && !first.includes(one))) await send(step, batch, undo);
   };
   const effects = set.length === 0 ? [] : await effectsOf(set, { services: plannedServices(steps) });
   const details = detailsOf(steps.map(withoutKey), present);
@@ -145,17 +143,9 @@ function historyOf({ id }: Peer): Promise<History | undefined> {
   return request("GET", "/v1/history?limit=1000", { peer: id }).catch(() => undefined);
 }
 
-/** Sends a step, and sends it again with the ids of the named changes if the source peer asks for them. */
-function sendUndoing(step: Step, batch: string, named: readonly string[]): Promise<unknown> {
-  return send(step, batch).catch((error: unknown) => {
-    const undo = error instanceof RequestError ? undoAfter(error, named) : undefined;
-    if (undo === undefined) throw error;
-    return send(step, batch, `?undo=${undo.join(",")}`);
-  });
-}
-
 /** Sends a step about a service or a peer. */
-function send(step: Step, batch: string, query: "" | `?${string}` = ""): Promise<unknown> {
+function send(step: Step, batch: string, undo: readonly string[]): Promise<unknown> {
+  const query = undo.length === 0 ? "" : (`?undo=${undo.join(",")}` as const);
   const { id, body } = requestOf(step);
   const condition = step.present === undefined ? unchangedSince(undefined) : unchangedSince(step.present.etag ?? "*");
   const options = { headers: { ...condition, "x-arctic-batch": batch }, ...(body !== undefined && { body }) };

@@ -158,8 +158,7 @@ async function review({ peers }: State, form: TypedForm, old: Service | undefine
   const body = {
     ...terms,
     ...Object.fromEntries(removed.map(([field]) => [field, null])),
-    // A 0.8 source peer refuses the field, so send it only if it changes.
-    ...(follows_rules !== (old?.follows_rules ?? true) && { follows_rules }),
+    follows_rules,
   };
   const headers = unchangedSince(old && (old.etag ?? "*"));
   const send = (): Promise<Service> =>

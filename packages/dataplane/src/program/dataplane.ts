@@ -31,13 +31,12 @@ import type { GatewayReport, ProbedMachines } from "../plan/contract/gateway-rep
 import { PLAN_LEVEL } from "../plan/contract/gateway-report.ts";
 import { type HostFault, hostFaultOf } from "../plan/contract/inspection.ts";
 import { hasTraffic, refusingAll } from "../plan/contract/legs.ts";
-import {
-  type DataplaneIdentity,
-  DEVICE_REPORT_FLAGS,
-  type DeviceReport,
-  type DeviceRequest,
-  type NetworkPlan,
-  type Observation,
+import type {
+  DataplaneIdentity,
+  DeviceReport,
+  DeviceRequest,
+  NetworkPlan,
+  Observation,
 } from "../plan/contract/plan.ts";
 import { addressesByService } from "../plan/desired/host-links.ts";
 import { usesDhcp } from "../plan/desired/macvlan.ts";
@@ -274,8 +273,7 @@ export class Dataplane {
   async devices({ private_key: key, preshared_keys, check_port }: DeviceRequest): Promise<DeviceReport> {
     const isNew = key !== undefined && (await this.#tunnels.devices.setKey(key, preshared_keys));
     if (isNew && this.#plan.access?.devices !== undefined) await this.#tick();
-    const report = await this.#tunnels.devices.report(check_port);
-    return { ...report, ...DEVICE_REPORT_FLAGS };
+    return this.#tunnels.devices.report(check_port);
   }
 
   agentSeen(): void {

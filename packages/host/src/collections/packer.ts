@@ -1,9 +1,8 @@
 /** Packs the deletions that a device of a team holds as its own records. */
 import { base64urlFromBytes, type LiveRecord } from "@arctic/core";
 import type { Device } from "../device/device.ts";
-import { featuresOf } from "../membership/features.ts";
 import { isDeletion, kindsOf } from "./item-record.ts";
-import { PACKED, pageKind, pagesFor, READS_PAGES } from "./packed-deletions.ts";
+import { PACKED, pageKind, pagesFor } from "./packed-deletions.ts";
 
 export interface Packer {
   /** Takes the records that become current. */
@@ -20,11 +19,7 @@ export function packerOf(device: Device, collection: string): Packer {
   let count = held().length;
 
   function pack(): void {
-    // A device of 0.8 would take no notice of a page, and show the deleted items again.
-    const isOutdated = device.node.peers
-      .list()
-      .some(({ peerId }) => featuresOf(device.node, peerId)?.includes(READS_PAGES) === false);
-    const deletions = isOutdated ? [] : held();
+    const deletions = held();
     // An id that is deleted again and again has one record.
     const isFew = deletions.length < PACKED.from / 2;
     for (const body of isFew ? [] : pagesFor(kinds[0] as string, deletions)) {

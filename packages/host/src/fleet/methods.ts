@@ -9,7 +9,6 @@ import { endKey, invitationBy } from "../membership/decisions.ts";
 import { textOfInvite } from "../membership/invite.ts";
 import { deciderOf, isValid, sharedKeysOf } from "../membership/keys.ts";
 import type { FleetMethods, SharedInviteOptions } from "./contract.ts";
-import { refuseIfOutdated } from "./features.ts";
 import type { FleetLibrary } from "./library.ts";
 import { remove } from "./removal.ts";
 import { termsFrom, textOfSharedInvite } from "./shared-invites.ts";
@@ -71,7 +70,6 @@ export function warnOfRefusals(device: Device): void {
 function invite(device: Device, options: SharedInviteOptions): string {
   const signer = device.signer();
   const terms = termsFrom(options, signer.now);
-  if (terms !== undefined) refuseIfOutdated(device.node);
   const content = device.issue(invitationBy(signer, options.as ?? "member", terms));
   const text = terms === undefined ? textOfInvite(content) : textOfSharedInvite(content);
   if (text.length > LONG_INVITE)

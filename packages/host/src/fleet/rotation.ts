@@ -18,7 +18,7 @@ export const STORED_INVITES = "secrets";
 
 const NONCE_BYTES = 12;
 
-/** An invite, with what its holder says about its cluster. A node of 0.8 says nothing. */
+/** An invite, with what its holder says about its cluster. A node that is still opening says nothing. */
 type Offered = Invite & { readonly has_invited?: boolean | undefined };
 
 /**

@@ -10,9 +10,8 @@ import { clock } from "../base/clock.ts";
 import { ranked } from "../collections/change.ts";
 import { isDeletion } from "../collections/item-record.ts";
 import type { Entry } from "../collections/items.ts";
-import { isPacked, isPageOf, PACKED, pageKind, pagesFor, READS_PAGES } from "../collections/packed-deletions.ts";
+import { isPacked, isPageOf, PACKED, pageKind, pagesFor } from "../collections/packed-deletions.ts";
 import type { Device } from "../device/device.ts";
-import { memberWithout } from "../fleet/features.ts";
 import { deciderOf, isAdmin } from "../membership/keys.ts";
 
 /**
@@ -97,8 +96,7 @@ export class Deletions {
     this.#cancelWait?.();
     this.#cancelWait = undefined;
     if (isReviewDue) this.#sinceReview = 0;
-    // A node of 0.8 would keep the listed writes, and so never agree with the others.
-    if (!this.#isAdmin() || memberWithout(node, READS_PAGES) !== undefined) return;
+    if (!this.#isAdmin()) return;
     const by = deciderOf(this.#device.signer(), profile.member.clientId);
     const pages = isReviewDue ? this.#review(by) : [];
     const lists = signObsolete(by, this.#unlisted, node.registry.live(obsoleteKind.name), node.cluster.clients);

@@ -16,7 +16,6 @@ import { compareRanks, isShared, kindNameOf, valueIn } from "../collections/item
 import { type Entry, hasValue } from "../collections/items.ts";
 import { isPageOf, type PackedDeletions, pageKind } from "../collections/packed-deletions.ts";
 import type { Device } from "../device/device.ts";
-import { refuseIfOutdated } from "../fleet/features.ts";
 import { deciderOf, isAdmin, isValid } from "../membership/keys.ts";
 import type { SharedChange, SharedValues } from "./contract.ts";
 import { Deletions } from "./deletions.ts";
@@ -155,7 +154,6 @@ function hostOf(device: Device): Omit<CollectionHost, "packed" | "isOwn"> {
     saved: () => device.writes.saved(),
     sign(kind, id, body) {
       device.engine.checkRunning();
-      refuseIfOutdated(device.node);
       const key = keyOf(operator.keyId);
       if (key === undefined || !isValid(key))
         throw new HostError(

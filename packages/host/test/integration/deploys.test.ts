@@ -246,27 +246,6 @@ test("values that another admin has replaced do not stay", async () => {
   expect(first.flags.list().map(({ value }) => value)).toEqual(Array(100).fill("done"));
 });
 
-test("shared values and invites with terms are refused while an outdated member runs", async () => {
-  const secret = createSecret();
-  const admin = await start({ secret });
-  const outdated = await start({ secret, seeds: admin.address });
-  await outdated.synced();
-  const { body } = outdated.core.node.registry.get("peer", outdated.id as never, outdated.id) as { body: object };
-  outdated.core.feed({
-    type: "write",
-    kind: "peer",
-    id: outdated.id,
-    body: { ...body, features: ["fleets", "shared"] },
-  });
-  await outdated.synced();
-  const refusal = { code: "write_refused", message: expect.stringContaining(outdated.id) };
-  await expect(admin.flags.put("switch", "on")).rejects.toMatchObject(refusal);
-  expect(() => admin.invite({ uses: 2 })).toThrow(outdated.id);
-  await outdated.close();
-  await expect.poll(() => admin.peers().filter(({ isAlive }) => isAlive)).toHaveLength(1);
-  await admin.flags.put("switch", "on");
-});
-
 test("the last replica keeps the shared values in its store when it leaves", async () => {
   const options = { secret: createSecret(), store: memoryBackend() };
   const last = await start(options);

@@ -2,8 +2,8 @@ import { signSet } from "@arctic/client/internal";
 import { recordAbout, type SigningFacts, type Statement, withKnowledge } from "@arctic/client/signing";
 import { knowledgeFor, Refusal, recordsFor } from "@arctic/controlplane/agent";
 import { rfc3339FromMs, type SignedRecord } from "@arctic/core";
-import { basisOf, LEVEL, policyBody, type Subject } from "@arctic/core/access";
-import { isShadow } from "@arctic/core/internal";
+import { basisOf, policyBody, type Subject } from "@arctic/core/access";
+import { REQUIRED_BY_LAST_RELEASE } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { applyDecisions, deciderOf, SIGN_ELSEWHERE, type Signer } from "./decision.ts";
 import type { Caller } from "./token.ts";
@@ -46,9 +46,9 @@ function signedAll(call: Signing, requested: readonly Statement[], facts: Signin
     ...policyBody(first.value),
     after: rfc3339FromMs(after),
     facts: { ...facts, knowledge },
-    level: LEVEL,
+    ...REQUIRED_BY_LAST_RELEASE.policySigning,
   };
-  const attached = call.attachedDecisions("policy").filter((record) => !isShadow(record));
+  const attached = call.attachedDecisions("policy");
   if (attached.length === 0) {
     const by = deciderOf(call.context, peer, call.caller);
     if (by === undefined) throw new Refusal("SIGNATURE_NEEDED", SIGN_ELSEWHERE, details);

@@ -11,6 +11,7 @@ import {
   unsignedSetOf,
   type ValidPlan,
 } from "@arctic/controlplane/agent";
+import { REQUIRED_BY_LAST_RELEASE } from "@arctic/core/internal";
 import { decisionsInBody } from "../access/decision.ts";
 import { checkLicense } from "../access/license-state.ts";
 import { throwIfRejected } from "../http/refusals.ts";
@@ -24,10 +25,8 @@ export const changeSetHandlers: Pick<Handlers, "applyChanges" | "checkChanges"> 
     const { outcome, planned } = validated(call, { undo: [ALL_CHANGES], services: call.body.services });
     const before = stateOfPolicy(call.peer().policy);
     const after = apply(before, stepsOfPlan(before, planned));
-    return reply({
-      ...outcome,
-      effects: effectsAt(call.peer(), before, after, call.context.clock.now(), call.body.services),
-    });
+    const effects = effectsAt(call.peer(), before, after, call.context.clock.now(), call.body.services);
+    return reply({ ...outcome, effects: { ...effects, ...REQUIRED_BY_LAST_RELEASE.effectsReply } });
   },
   applyChanges: async (call) => {
     await announcementsFor(call, call.body.changes);

@@ -3,7 +3,7 @@
 import { signSet } from "@arctic/client/internal";
 import { firstMismatch, Refusal, type Unsigned } from "@arctic/controlplane/agent";
 import { rfc3339FromMs, type SignedRecord } from "@arctic/core";
-import { LEVEL } from "@arctic/core/access";
+import { REQUIRED_BY_LAST_RELEASE } from "@arctic/core/internal";
 import { deciderOf, SIGN_ELSEWHERE } from "../access/decision.ts";
 import type { Call } from "../resources/context.ts";
 
@@ -18,7 +18,11 @@ export function signedSetOf(
 ): readonly SignedRecord[] {
   const peer = call.peer();
   const after = groups.flat().reduce((latest, { subject }) => Math.max(latest, peer.policy.changedAt(subject)), 0);
-  const details = { after: rfc3339FromMs(after), facts_by_change: factsByChange, level: LEVEL };
+  const details = {
+    after: rfc3339FromMs(after),
+    facts_by_change: factsByChange,
+    ...REQUIRED_BY_LAST_RELEASE.policySigning,
+  };
   if (attached === undefined) {
     const by = deciderOf(call.context, peer, call.caller);
     if (by === undefined) throw new Refusal("SIGNATURE_NEEDED", SIGN_ELSEWHERE, details);

@@ -3,8 +3,8 @@ import { grantOf, type ServiceWrite, withApproval } from "@arctic/client/signing
 import { bodyOf, checkConditions, isApproved, liveServices, needsWrite, Refusal } from "@arctic/controlplane/agent";
 import type { ServiceId } from "@arctic/core";
 import { rfc3339FromMs, versionAt } from "@arctic/core";
-import { APPROVALS_REQUIRED, type Approval, isFollower, levelOf } from "@arctic/core/access";
-import { delegatedGroups } from "@arctic/core/internal";
+import { APPROVALS_REQUIRED, type Approval } from "@arctic/core/access";
+import { delegatedGroups, REQUIRED_BY_LAST_RELEASE } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { enact, type Signing } from "../access/enact.ts";
 import type { Answer } from "../http/message.ts";
@@ -59,14 +59,12 @@ function approve(call: Signing, id: ServiceId, grant: Grant): void {
     enact(call, `approval:${id}`, after);
 }
 
-/** A first approval takes the setting from the service. A 0.8 agent cannot read an approval that has it. */
+/** A first approval takes the setting from the service. */
 function isBoundToRules(peer: LocalPeer, id: ServiceId, grant: Grant): boolean {
   const before = peer.policy.approvalOf(id);
   const record = liveServices(peer).find((one) => one.id === id);
   const standing = typeof before === "object" ? before : record && bodyOf(record);
-  const bodies = peer.otherMembers().flatMap(({ peerId }) => peer.bodyOf(peerId) ?? []);
-  const isReadByAll = bodies.every((body) => isFollower(body) || levelOf(body) >= 2);
-  return isReadByAll && (grant.follows_rules ?? (standing === undefined || standing.follows_rules === true));
+  return grant.follows_rules ?? (standing === undefined || standing.follows_rules === true);
 }
 
 /** Applies a grant to an approval. Returns `undefined` if the service has no approval and the grant is only partial. */
@@ -96,8 +94,7 @@ export function accessStatusOf(peer: LocalPeer): AccessStatus {
   return {
     requires_approval: peer.policy.requiresApproval,
     outdated_peers: outdatedPeers(peer),
-    peers_without_revocations: [],
-    peers_without_change_sets: [],
+    ...REQUIRED_BY_LAST_RELEASE.accessReply,
     delegated_groups: peer.policy.delegation && delegatedGroups(peer.policy.delegation),
     empty_groups: groupsInRules.filter((group) => !withMembers.has(group)).sort(),
     revision: rfc3339FromMs(

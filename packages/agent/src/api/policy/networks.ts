@@ -1,5 +1,5 @@
 import type { Network } from "@arctic/client/schema";
-import { addressBesideRouter, withDetail } from "@arctic/controlplane";
+import { addressBesideRouter } from "@arctic/controlplane";
 import {
   etagFor,
   existing,
@@ -90,7 +90,7 @@ export function networkFrom(scene: Scene, network: NetworkValue & Authored): Net
     ...(refused_by.length > 0 && { refused_by }),
     ...(route_via && { route_via }),
     ...stateOf(peer, network),
-    faults: faults.map(withDetail),
+    faults,
     overall_state: faults.some(({ code }) => code !== "network_degraded") ? "inactive" : overallState(scene, network),
   };
 }

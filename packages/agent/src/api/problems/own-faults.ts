@@ -1,6 +1,5 @@
 /** Finds the faults of this host. The peer gossips them, and its readiness checks report the same faults. */
 
-import { withDetail } from "@arctic/controlplane";
 import { gatewaysIn, isDown } from "@arctic/controlplane/agent";
 import { type PeerId, rfc3339FromMs } from "@arctic/core";
 import { type Fault, fault, faultAdvice } from "@arctic/core/faults";
@@ -44,7 +43,7 @@ export function ownFaults(peer: LocalPeer): Fault[] {
     ...webhook(peer),
     ...peer.signInFaults,
     ...[peer.restoreHold.fault ?? []].flat(),
-  ].map(withDetail);
+  ];
 }
 
 const LICENSE_CODES = {
@@ -114,12 +113,11 @@ export function dataplaneFaults(peer: LocalPeer): Fault[] {
   );
   const merged = [...groups.values()].flatMap(([first, ...rest]) => {
     if (first === undefined) return [];
-    const { code, detail, peer_id } = first;
+    const { code, peer_id } = first;
     // Behind NAT, opening the port on this host would give no direct path either.
     if (code === "port_closed" && !isCut && gatewaysIn(peer.planSource())(peer.identity.peerId).isBehindNat) return [];
     const facts = {
       ...first.facts,
-      detail,
       ...(peer_id && { peer_id }),
       ...(rest.length > 0 && { others: String(rest.length) }),
     };

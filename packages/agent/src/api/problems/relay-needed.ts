@@ -2,7 +2,7 @@
 
 import { isDown } from "@arctic/controlplane/agent";
 import type { PeerId, PeerView } from "@arctic/core";
-import { type Fault, fault, faultText } from "@arctic/core/faults";
+import { type Fault, fault } from "@arctic/core/faults";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 
 /** Replaces the faults of the link and the tunnel to each peer that needs a relay with one fault. */
@@ -14,8 +14,7 @@ export function withRelaysNeeded(peer: LocalPeer, faults: readonly Fault[]): Fau
   const others = faults.filter((one) => {
     const { peer_id = "" } = one.facts;
     const need = isOfPath(one) ? needOf(peer_id as PeerId) : undefined;
-    if (need !== undefined)
-      needByPeer.set(peer_id, { ...need, facts: { ...need.facts, detail: faultText(need), peer_id } });
+    if (need !== undefined) needByPeer.set(peer_id, { ...need, facts: { ...need.facts, peer_id } });
     return need === undefined;
   });
   return [...others, ...needByPeer.values()];

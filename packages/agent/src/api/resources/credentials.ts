@@ -16,7 +16,7 @@ import {
   type SignedRecord,
   scopeName,
 } from "@arctic/core";
-import { revokeKeepingRemovals } from "@arctic/core/internal";
+import { REQUIRED_BY_LAST_RELEASE, revokeKeepingRemovals } from "@arctic/core/internal";
 import type { LocalPeer } from "../../peer/local-peer.ts";
 import { clientsWithShownIds } from "../../stored/hashed-secrets.ts";
 import { applyDecisions } from "../access/decision.ts";
@@ -77,7 +77,7 @@ export const credentialHandlers: Pick<Handlers, "listCredentials" | "createCrede
   },
 };
 
-/** Returns a revocation that undoes a client's decisions after `until`. It keeps the removals if all agents can. */
+/** Returns a revocation that undoes a client's decisions after `until`. */
 function backdatedRevocation(
   call: Call<"deleteCredential">,
   id: ClientId,
@@ -88,7 +88,7 @@ function backdatedRevocation(
   return call.decide({
     kind: "revocation",
     id,
-    details: { keeps_removals: keepsRemovals },
+    details: REQUIRED_BY_LAST_RELEASE.revocationSigning,
     sign: (by) => (keepsRemovals ? revokeKeepingRemovals : revoke)(by, id, reason, until),
   });
 }

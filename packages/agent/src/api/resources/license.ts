@@ -1,6 +1,7 @@
 import type { LicenseReply } from "@arctic/client/schema";
 import { Refusal } from "@arctic/controlplane/agent";
 import { complaintOfLicense, isJsonObject, isSuccessor, type License, licenseHash, msFromRfc3339 } from "@arctic/core";
+import { REQUIRED_BY_LAST_RELEASE } from "@arctic/core/internal";
 import { throwIfRejected } from "../http/refusals.ts";
 import { checkRenewal } from "../recovery/check-recovery.ts";
 import { type Call, type Handlers, reply } from "./context.ts";
@@ -43,6 +44,6 @@ function licenseReply({ peer, context }: Pick<Call<"getLicense">, "peer" | "cont
     state: peer().licenseState,
     days_left: Math.floor((expiresAt - context.clock.now()) / DAY_MS),
     hash: licenseHash(context.crypto, license),
-    keeps_removals: true,
+    ...REQUIRED_BY_LAST_RELEASE.licenseReply,
   };
 }

@@ -22,7 +22,6 @@ import type { DeviceSync } from "../failover/device-sync.ts";
 import { type DataplaneLink, identityOf } from "./dataplane-link.ts";
 import { LastingFaults } from "./lasting-faults.ts";
 import { type PeerTraffic, PeerTrafficMeter } from "./peer-traffic.ts";
-import { planAtLevel1 } from "./plan-at-level-1.ts";
 import { type PacketCounts, type PathLoss, RecentLoss } from "./recent-loss.ts";
 
 type PeerObservation = Observation["peers"][number];
@@ -236,8 +235,7 @@ export class DataplaneSync {
     this.#idleUntilMs = clock.elapsedMs() + IDLE_POLL_EVERY_MS;
     try {
       if (await this.#offerDeviceKey(link)) this.#announce();
-      const wanted = this.#options.plan();
-      const plan = this.#gateway?.plan_level === 1 ? planAtLevel1(wanted) : wanted;
+      const plan = this.#options.plan();
       const text = JSON.stringify(plan);
       if (text === this.#appliedText && clock.elapsedMs() < this.#pollAtMs) {
         this.#options.onObserved();

@@ -84,9 +84,8 @@ describe("gateways' reports", () => {
     const reason = "lan0, the interface to its network, is down. On peer-0, to bring it up: ip link set lan0 up";
     const faultsOfHq = () => expect.poll(async () => (await cluster.at(IDLE).client.allNetworks())[0]?.faults);
     report(HQ, { faults: [{ cidr: "10.1.0.0/24", code: "link_down", facts, reason }] });
-    const detail = `the gateway peer-0 refuses 10.1.0.0/24: ${reason}`;
     await faultsOfHq().toMatchObject([
-      { code: "network_degraded", facts: { cause: "link_down_disabled", link: "lan0", detail } },
+      { code: "network_degraded", facts: { cause: "link_down_disabled", link: "lan0" } },
     ]);
     report(HQ);
     await faultsOfHq().toEqual([]);

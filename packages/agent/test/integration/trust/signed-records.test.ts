@@ -1,12 +1,9 @@
 /** The agent finds the records that a caller has signed by their subjects. */
 import * as nodeCrypto from "node:crypto";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
-import { createClient } from "@arctic/client";
 import { cryptoFromNode, type Decider, operatorKeyFrom, type SignedRecord } from "@arctic/core";
 import { signNoProxy, signPolicy } from "@arctic/core/access";
 import { startLoopbackCluster, type TestCluster } from "@arctic/testkit/agents/loopback-cluster.ts";
-import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
+import { afterAll, beforeAll, expect, it } from "vitest";
 
 const crypto = cryptoFromNode(nodeCrypto);
 const NEW = { replaces: [] };
@@ -20,7 +17,7 @@ function decider(setSize?: number): Decider {
   return { crypto, operator, customerId: cluster.license.customer_id, now: Date.now(), setSize };
 }
 
-/** The copy of a device as a network, which the client of 0.8 signs. */
+/** The copy of a device as a network, which earlier releases have stored. */
 function shadowOf(by: Decider, name: string): SignedRecord {
   const value = { cidr: "10.213.0.9/32", peer_ids: [cluster.at(0).made.peer_id], groups: [], masquerade: false };
   return signPolicy(by, `network:${name}`, value, { for_device: true });
@@ -67,37 +64,17 @@ it("a single change is refused if one of its records is missing", async () => {
 });
 
 it.each([
-  ["a shadow comes into force on every peer", "a", (by: Decider) => shadowOf(by, "laptop"), 200],
-  ["another record is refused", "b", (by: Decider) => signPolicy(by, "rule:b3", RULE, {}, NEW), 422],
-])("a set with %s", async (_, prefix, extra, status) => {
-  const by = decider(3);
+  ["its records in any order comes into force on every peer", "a", [], 200],
+  ["a shadow is refused", "b", [(by: Decider) => shadowOf(by, "laptop")], 422],
+  ["another record is refused", "c", [(by: Decider) => signPolicy(by, "rule:c3", RULE, {}, NEW)], 422],
+])("a set with %s", async (_, prefix, extras, status) => {
+  const by = decider(2 + extras.length);
   const names = [`${prefix}1`, `${prefix}2`];
   const changes = names.map((name) => ({ type: "rule", name, value: RULE }));
-  const records = [extra(by), ...names.toReversed().map((name) => signPolicy(by, `rule:${name}`, RULE, {}, NEW))];
+  const rules = names.toReversed().map((name) => signPolicy(by, `rule:${name}`, RULE, {}, NEW));
+  const records = [...extras.map((sign) => sign(by)), ...rules];
   expect(await send("POST", "/v1/access/changes", { changes, records })).toMatchObject({ status });
   await cluster.settle();
   const stored = (await namesAt(1)).filter((name) => name.startsWith(prefix) || name === "laptop");
   expect(stored).toEqual(status === 200 ? names : []);
-});
-
-it("the client signs nothing for an agent of 0.8, and says why", async () => {
-  const decisions: unknown[] = [];
-  const details = { kind: "policy", subject: "rule:web", after: "1970-01-01T00:00:00.000Z", facts: {} };
-  const server = createServer((request, response) => {
-    decisions.push(request.headers["x-arctic-decision"]);
-    response.writeHead(422, { "content-type": "application/json" });
-    response.end(JSON.stringify({ error: "an operator has to sign this", code: "SIGNATURE_NEEDED", details }));
-  }).listen(0, "127.0.0.1");
-  await new Promise((resolve) => server.once("listening", resolve));
-  const { client_id: clientId, client_secret: clientSecret } = cluster.at(0).made;
-  const client = createClient({
-    endpoints: [`http://127.0.0.1:${(server.address() as AddressInfo).port}`],
-    auth: { type: "credentials", clientId, clientSecret },
-  });
-  onTestFinished(() => {
-    client.close();
-    server.close();
-  });
-  await expect(client.putRule("web", RULE)).rejects.toThrow("this agent runs 0.8");
-  expect(decisions).toEqual([undefined]);
 });

@@ -83,7 +83,7 @@ let full: ReturnType<typeof populated>;
 beforeAll(async () => {
   office = await startOffice(1);
   full = populated(office.cluster.at(0).made.peer_id);
-  office.dataplanes[0]?.restart(reportWith(["10.1.0.1/24"], { plan_level: 1 }));
+  office.dataplanes[0]?.restart(reportWith(["10.1.0.1/24"]));
   await vi.waitFor(() => office.client.putNetwork("own", full.host), { timeout: 60_000, interval: 200 });
 });
 afterAll(() => office.remove());

@@ -8,7 +8,7 @@ const remedySchema = z.object({
   argv: z.array(z.string()).readonly(),
 });
 
-/** The parts of a `text` that names commands. An agent of 0.8 sends neither. */
+/** The parts of a `text` that names commands. */
 export const adviceFields = {
   /** The text without its commands. */
   summary: z.string().optional(),

@@ -1,5 +1,5 @@
 /**
- * Recognises the shadow records that clients up to 0.8 sign beside a device: its copy as a network, and a stand-in for a
+ * Recognises the shadow records that clients up to 0.8 have signed beside a device: its copy as a network, and a stand-in for a
  * suspended enrolled device. No agent can erase or sign them again, so they stay in the store, and mean nothing.
  */
 import { isTombstone, type SignedRecord } from "../../registry/record.ts";

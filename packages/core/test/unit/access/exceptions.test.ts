@@ -4,8 +4,6 @@ import { describe, expect, it } from "vitest";
 import {
   Access,
   accessDifference,
-  faultsOfRule,
-  type Gateway,
   matchesAt,
   type Network,
   Policy,
@@ -14,7 +12,6 @@ import {
   signPolicy,
 } from "../../../src/access.ts";
 import { formatCidr, type IpAddress, isInCidr, parseAddress, parseCidr } from "../../../src/encoding/cidr.ts";
-import { faultText } from "../../../src/faults/fault.ts";
 import type { PeerId } from "../../../src/identity/id.ts";
 import { clusterOf } from "../../support/world.ts";
 
@@ -133,14 +130,5 @@ describe("a rule with exceptions", () => {
     const value = { from: ["north"], to: ["hq"], except: ["server:accounting"] };
     expect(decide("rule:most", value)).toEqual([["server:accounting"], false, false]);
     expect(decide("server:accounting", { addresses: ["10.1.0.77"] })).toEqual([["accounting"], true, false]);
-  });
-
-  it("names a gateway that ignores it", () => {
-    const given = rule("north", "hq", "accounting");
-    const gateways = (name: string): Gateway => ({ name, links: [], faults: [], ignoresExceptions: name === "hq" });
-    expect(faultsOfRule(given, accessOf(given), gateways).map(faultText)).toEqual([
-      expect.stringContaining("at hq, which runs 0.8"),
-    ]);
-    expect(faultsOfRule(rule("north", "hq"), accessOf(), gateways)).toEqual([]);
   });
 });

@@ -45,7 +45,6 @@ export async function holdFormerWorkers(folder: string): Promise<void> {
 export class FormerWorkers {
   readonly #sockets = new Set<Socket>();
   readonly #totalsBySocket = new Map<Socket, WorkerTotals>();
-  readonly #takingAlerts = new WeakSet<Socket>();
   #plan: PegasusPlan | undefined;
   readonly #log: PegasusLog;
   readonly #dropped: DroppedValues;
@@ -89,7 +88,7 @@ export class FormerWorkers {
 
   /** Passes an alert to the former workers, except the worker that has raised it. */
   alert(alert: LinkAlert, from?: Socket): void {
-    const others = [...this.#sockets].filter((socket) => socket !== from && this.#takingAlerts.has(socket));
+    const others = [...this.#sockets].filter((socket) => socket !== from);
     this.#send({ type: "alert", alert }, others);
   }
 
@@ -148,9 +147,7 @@ export class FormerWorkers {
       this.onAlert(message.alert);
       return;
     }
-    const { takesAlerts, ...latest } = message;
-    if (takesAlerts === true) this.#takingAlerts.add(socket);
-    this.#totalsBySocket.set(socket, { ...NO_TOTALS, latest });
+    this.#totalsBySocket.set(socket, { ...NO_TOTALS, latest: message });
   }
 
   /** Raises an alert for each exit to which a worker still had connections when it exited. */

@@ -83,7 +83,7 @@ export class Successors {
       }
       onMessage(message);
     });
-    const sendCounts = () => socket.write(`${JSON.stringify({ ...(counts() ?? NO_COUNTS), takesAlerts: true })}\n`);
+    const sendCounts = () => socket.write(`${JSON.stringify(counts() ?? NO_COUNTS)}\n`);
     const timer = setInterval(sendCounts, TIMERS.workerCountsEveryMs).unref();
     sendCounts();
     socket.on("data", read);

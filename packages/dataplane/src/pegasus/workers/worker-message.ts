@@ -86,11 +86,8 @@ const alertSchema = z.discriminatedUnion("cause", [
   }),
 ]);
 
-/** A line from a worker of a former data plane. A 0.8 worker takes no alerts: it would mistake an alert for a plan. */
-export const fromFormerWorkerSchema = z.union([
-  z.object({ alert: alertSchema }),
-  workerCountsSchema.extend({ takesAlerts: z.boolean().optional() }),
-]);
+/** A line from a worker of a former data plane. */
+export const fromFormerWorkerSchema = z.union([z.object({ alert: alertSchema }), workerCountsSchema]);
 
 export const fromWorkerSchema = z.discriminatedUnion("type", [
   /**

@@ -27,8 +27,7 @@ export type NetworkFaultCode = (typeof NETWORK_FAULTS)[number];
 
 /**
  * What a data plane accepts in a plan. Each level includes the lower ones.
- * - 1: `own_addresses`, and `refused_ipv6` of a device.
- * - 2: `clients`, the matches for services, `restricted` of the resolver, and `keepalive_s` of a device.
+ * - 2: release 0.9.
  */
 export const PLAN_LEVEL = 2;
 

@@ -108,7 +108,7 @@ export type HostFaultCode = (typeof FAULT_CODES)[number];
 export const hostFaultSchema = z.object({
   code: z.string(),
   facts: z.record(z.string(), z.string()),
-  /** The fault's sentence, for a reader that cannot render the facts. */
+  /** The fault's sentence. Only the agent of the last release reads it, and requires it. */
   detail: z.string(),
   /** The other end, if the fault concerns one peer. */
   peer_id: z.string().optional(),

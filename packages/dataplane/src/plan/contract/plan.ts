@@ -252,16 +252,6 @@ const handshakeHistorySchema = z.object({
 });
 export type HandshakeHistory = z.infer<typeof handshakeHistorySchema>;
 
-/** 0.8's agent reads these flags, and omits a part of the plan if its flag is absent. */
-export const DEVICE_REPORT_FLAGS = {
-  has_device_path: true,
-  can_share: true,
-  knows_metered: true,
-  expires_matches: true,
-  has_resolver: true,
-  can_import: true,
-} as const;
-
 export const deviceReportSchema = z.object({
   port,
   /** Present if this host cannot serve devices: the human-readable remedy. */

@@ -33,18 +33,15 @@ it("a former worker that exits before it has read the order to end has ended, to
   expect(former.isServing).toBe(false);
 });
 
-it.each([
-  ["of this release gets alerts", { takesAlerts: true }, ["alert", "end"]],
-  ["of 0.8 gets no alert, which would make it reset its connections", {}, ["end"]],
-])("a former worker %s", async (_, abilities, types) => {
+it("a former worker gets alerts", async () => {
   const { former, socket } = await findWorker();
-  socket.write(`${JSON.stringify({ ...NO_COUNTS, ...abilities })}\n`);
+  socket.write(`${JSON.stringify(NO_COUNTS)}\n`);
   await expect.poll(() => former.totals).toHaveLength(1);
   former.alert({ fingerprint: "peer", cause: "link_failed" });
   const ended = former.end();
   const lines = (await text(socket.end())).trim().split("\n");
   await ended;
-  expect(lines.map((line) => JSON.parse(line).type)).toEqual(types);
+  expect(lines.map((line) => JSON.parse(line).type)).toEqual(["alert", "end"]);
 });
 
 it.each([
