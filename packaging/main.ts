@@ -1,25 +1,20 @@
 import { mkdirSync, rmSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
-import { parseArgs } from "node:util";
+import { choiceFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
+import { PACKAGE } from "@arctic/testkit/commands/tools.ts";
 import { packDeb } from "./deb.ts";
 import { architectures, root } from "./release.ts";
 import { packRpm } from "./rpm.ts";
 import { packTarball } from "./tarball.ts";
 import { writeTree } from "./tree.ts";
 
-/** `npm run package [-- --arch x64|arm64] [--format deb|rpm|tar]`: builds installable packages in `build/packages`. */
+/** `npm run package`: builds installable packages in `build/packages`. */
 
 const formats = { deb: packDeb, rpm: packRpm, tar: packTarball };
 
-const { values } = parseArgs({
-  options: { arch: { type: "string", multiple: true }, format: { type: "string", multiple: true } },
-});
-const wantedFormats = chosen("format", values.format, Object.keys(formats) as (keyof typeof formats)[]);
-const wantedNames = chosen(
-  "arch",
-  values.arch,
-  architectures.map(({ node }) => node),
-);
+const { values } = parseFlags(PACKAGE);
+const wantedFormats = choiceFlag("format", values.format, PACKAGE.options.format.choices);
+const wantedNames = choiceFlag("arch", values.arch, PACKAGE.options.arch.choices);
 const target = join(root, "build", "packages");
 mkdirSync(target, { recursive: true });
 
@@ -31,17 +26,4 @@ for (const architecture of architectures.filter(({ node }) => wantedNames.includ
     process.stdout.write(`${relative(root, path)}  ${(statSync(path).size / 1e6).toFixed(1)} MB\n`);
   }
   rmSync(tree, { recursive: true });
-}
-
-/**
- * Returns the given values of an option, or all known values if the option is absent. Throws if a value is unknown.
- */
-function chosen<T extends string>(
-  option: string,
-  given: readonly string[] | undefined,
-  known: readonly T[],
-): readonly T[] {
-  const strange = given?.find((value) => !known.some((name) => name === value));
-  if (strange !== undefined) throw new Error(`--${option} ${strange}: use ${known.join(" or ")}`);
-  return given === undefined ? known : known.filter((name) => given.includes(name));
 }

@@ -1,10 +1,11 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { BENCHMARKS, parseFlags } from "./support/arguments.mjs";
 import { markedRuns, measuredCommit, measuredVersion, withRecordedTables } from "./support/bench-page.mjs";
 import { benchPackages } from "./support/debian.mjs";
 import { root } from "./support/pinned-node.mjs";
 import { Failure, main, step } from "./support/progress.mjs";
-import { withBuiltRelease } from "./support/release.mjs";
+import { useRelease } from "./support/release.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
 
@@ -27,8 +28,8 @@ await main(async () => {
   const words = process.argv.slice(2).filter((word) => word !== "--record");
   const isRecorded = process.argv.includes("--record");
   if (words.length === 0 && isRecorded) return recordAll();
-  if (words.length === 0) {
-    process.stdout.write(`npm run bench -- NAME [PART] [--json] [--record]\n\n${NAMES.map(lineOf).join("")}`);
+  if (words.length === 0 || ["--help", "-h"].includes(words[0])) {
+    process.stdout.write(`Usage: npm run bench -- NAME [PART] [--help] [FLAGS]\n\n${NAMES.map(lineOf).join("")}`);
     return 0;
   }
   const [name, ...rest] = BENCH_BY_PART.has(words[0]) ? [BENCH_BY_PART.get(words[0]), ...words] : words;
@@ -37,16 +38,19 @@ await main(async () => {
 });
 
 /** @param words the part, if there is one, and the flags. */
-async function run(name, words) {
+function commandOf(name, words) {
   const isPart = BENCH_BY_PART.get(words[0]) === name;
-  const [program, ...flags] = isPart ? words : [name, ...words];
+  const [program, ...args] = isPart ? words : [name, ...words];
+  const { from } = parseFlags(BENCHMARKS[program], args).values;
+  return { program, file: `bench/${name}/${isPart ? program : "main"}.ts`, args, from };
+}
+
+async function run(name, words) {
+  const { program, file, args, from } = commandOf(name, words);
   await setup({ debian: process.getuid?.() === 0 ? (benchPackages[program] ?? []) : [] });
-  const args = ["fleet", "release", "scorecard", "team-scale", "tempest"].includes(program)
-    ? await withBuiltRelease(flags)
-    : flags;
+  if ("from" in BENCHMARKS[program].options) await useRelease(from);
   // Test hosts default to CUBIC. A benchmark keeps the kernel's default, or chooses its own algorithms.
   process.env.ARCTIC_TEST_CONGESTION ??= "kernel";
-  const file = `bench/${name}/${isPart ? program : "main"}.ts`;
   const output = [];
   const measure = () =>
     runPinnedNode(["--conditions=arctic-source", "--expose-gc", file, ...args], {
@@ -59,6 +63,7 @@ async function run(name, words) {
 }
 
 async function record(name, words) {
+  commandOf(name, words);
   if (!markedRuns(readPage(name)).includes(words.join(" ")))
     throw new Failure(
       `bench/${name}/README.md has no table for these flags. Use the flags in one of its marks "<!-- recorded with … -->".`,

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import { parseFlags } from "./support/arguments.mjs";
 import { folderCycles, sizeReport } from "./support/folder-checks.mjs";
 import { packageNames } from "./support/packages.mjs";
 import { pinnedNode, root } from "./support/pinned-node.mjs";
@@ -17,6 +18,7 @@ const TSC = "typescript-native/bin/tsc";
  * others run only if they pass.
  */
 await main(async () => {
+  parseFlags({ usage: "npm run check", about: "Checks types, style, imports and compatibility." });
   await setup({ build: false });
   const failures = await inParallel(quickChecks(), availableParallelism());
   if (failures.length === 0) {
@@ -51,7 +53,7 @@ function slowChecks() {
   return [
     {
       message: "imports between folders (dependency-cruiser)",
-      find: tool("dependency-cruiser/bin/dependency-cruiser.mjs", "packages", "--config"),
+      find: tool("dependency-cruiser/bin/dependency-cruiser.mjs", "packages", "bench", "--config"),
     },
     { message: "the names and programs of the last release's manual", find: program("scripts/released/main.mjs") },
     {

@@ -1,3 +1,4 @@
+import { helpOf, LAB, LAB_COMMANDS, parseFlags, refuse } from "./support/arguments.mjs";
 import { emulatorPackages } from "./support/debian.mjs";
 import { main } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
@@ -5,7 +6,10 @@ import { setup } from "./support/setup.mjs";
 
 /** `npm run lab -- COMMAND`: Debian hosts under systemd, and tests of the package on them. `npm run lab` lists the commands. */
 await main(async () => {
-  const args = process.argv.slice(2);
+  const args = process.argv.length > 2 ? process.argv.slice(2) : ["--help"];
+  // The words after `run HOST` belong to the host's shell.
+  const [command] = parseFlags(LAB, args[0] === "run" ? args.slice(0, 2) : args).positionals;
+  if (!LAB_COMMANDS.includes(command)) refuse(`There is no command "${command}".\n\n${helpOf(LAB)}`);
   const needsPackage = ["test", "verify", "system"].includes(args[0]);
   const isEmulated = ["verify", "system"].includes(args[0]);
   const isArm = args[0] === "system" && args.includes("arm64");

@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { parseFlags } from "./support/arguments.mjs";
 import { root } from "./support/pinned-node.mjs";
 import { Failure, main, step } from "./support/progress.mjs";
 import { runOrFail } from "./support/run.mjs";
@@ -13,7 +14,11 @@ const NEEDS = { core: [], client: ["core"], host: ["core"], team: ["core", "host
  * `npm install`.
  */
 await main(async () => {
-  const names = process.argv.slice(2);
+  const names = parseFlags({
+    usage: `npm run libraries -- ${Object.keys(NEEDS).join("|")}…`,
+    about: "Packs libraries into your folder vendor, and prints the files as arguments for npm install.",
+    allowPositionals: true,
+  }).positionals;
   if (names.length === 0 || !names.every((name) => Object.hasOwn(NEEDS, name)))
     throw new Failure(`Name one or more of the libraries ${Object.keys(NEEDS).join(", ")}.`);
   const packed = [...new Set(names.flatMap((name) => [...NEEDS[name], name]))];

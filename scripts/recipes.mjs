@@ -1,5 +1,6 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { parseFlags } from "./support/arguments.mjs";
 import { pinnedNode, root } from "./support/pinned-node.mjs";
 import { Failure, main } from "./support/progress.mjs";
 import { runOrFail } from "./support/run.mjs";
@@ -7,7 +8,11 @@ import { setup } from "./support/setup.mjs";
 
 /** `npm run recipes [-- WORD]`: runs the programs of packages/team/RECIPES.md, or those with that word in the title. */
 await main(async () => {
-  const [word = ""] = process.argv.slice(2);
+  const [word = ""] = parseFlags({
+    usage: "npm run recipes -- [WORD]",
+    about: "Runs the programs of packages/team/RECIPES.md, or those with that word in the title.",
+    allowPositionals: true,
+  }).positionals;
   const text = readFileSync(join(root, "packages/team/RECIPES.md"), "utf8");
   const recipes = [...text.matchAll(/^## (.+)$[\s\S]*?```ts\n([\s\S]*?)```/gm)];
   const chosen = recipes.filter(([, title]) => title.toLowerCase().includes(word.toLowerCase()));

@@ -1,3 +1,4 @@
+import { readOptions } from "./support/arguments.mjs";
 import { canCreateNetwork, trafficPackages } from "./support/debian.mjs";
 import { main } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
@@ -5,9 +6,8 @@ import { setup } from "./support/setup.mjs";
 
 /** `npm start [-- --once]`: runs the quickstart, with traffic if this machine allows it. */
 await main(async () => {
-  const args = process.argv.slice(2);
-  const wantsTraffic = !args.includes("--control-plane") && !args.includes("--help");
+  const wantsTraffic = !readOptions().controlPlane;
   const hasTraffic = wantsTraffic && ((await canCreateNetwork()) || (await canCreateNetwork("--map-root-user")));
   await setup({ debian: hasTraffic ? trafficPackages : [] });
-  return runPinnedNode(["--conditions=arctic-source", "examples/quickstart/main.ts", ...args]);
+  return runPinnedNode(["--conditions=arctic-source", "examples/quickstart/main.ts", ...process.argv.slice(2)]);
 });

@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { helpOf } from "./support/arguments.mjs";
 import { Failure, main, note } from "./support/progress.mjs";
 import { runPinnedNode } from "./support/run.mjs";
 import { setup } from "./support/setup.mjs";
@@ -12,6 +13,16 @@ const FAST_PROJECTS = ["unit", "architecture"];
 /** They print the progress, print the failures, and write the report that `conclude` counts. */
 const REPORTERS = ["./scripts/support/test-progress.mjs", "minimal", "json"];
 
+const COMMAND_LINE = {
+  usage: "npm test -- [FLAGS] [FILE…]",
+  about:
+    "Runs the default tier, or the given files or projects of any tier. Other flags go to vitest, such as --project unit.",
+  options: {
+    fast: { type: "boolean", about: "run the quick projects, which need no root" },
+    system: { type: "boolean", about: "run the system tier" },
+  },
+};
+
 /**
  * `npm test [-- VITEST ARGUMENTS]` runs the default tier, or the given files or projects of any tier. `--system` runs
  * the system tier, and `--fast` the quick projects. The output ends with the line `N passed, N failed`. If tests were
@@ -19,6 +30,7 @@ const REPORTERS = ["./scripts/support/test-progress.mjs", "minimal", "json"];
  */
 await main(async () => {
   const words = process.argv.slice(2);
+  if (words.includes("--help") || words.includes("-h")) return void process.stdout.write(helpOf(COMMAND_LINE));
   const isFast = words.includes("--fast");
   const isSystem = words.includes("--system");
   if (isFast && isSystem) throw new Failure("--fast and --system select different tests: give only one of them.");

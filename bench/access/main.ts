@@ -1,4 +1,5 @@
 import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { type Row, report } from "../support/report.ts";
 import { laptopRows } from "./laptops.ts";
 import { largePlanRows } from "./large-plan.ts";
@@ -6,17 +7,7 @@ import { meshRows } from "./mesh.ts";
 
 /** Networks and rules at scale: a mesh of real sites, thousands of laptops, and one real host with the plan of a large company. */
 
-const { values } = parseFlags({
-  options: {
-    part: { type: "string", multiple: true },
-    "mesh-sites": { type: "string", default: "20" },
-    sites: { type: "string", default: "500" },
-    rules: { type: "string", default: "2000" },
-    laptops: { type: "string", default: "5000" },
-    seconds: { type: "string", default: "3" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.access);
 const parts = choiceFlag("part", values.part, ["mesh", "branch", "hub", "networks", "twins"] as const);
 const size = {
   sites: numberFlag("sites", values.sites, 3),

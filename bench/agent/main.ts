@@ -1,5 +1,5 @@
-import { availableParallelism } from "node:os";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { limited, median, type Row, report, row, shown, withBaseline } from "../support/report.ts";
 import { badInput } from "./bad-input.ts";
 import { AgentCluster } from "./cluster.ts";
@@ -8,18 +8,7 @@ import { merging } from "./merging.ts";
 import { asProcess } from "./process.ts";
 import { watched } from "./watched.ts";
 
-const { values } = parseFlags({
-  options: {
-    agents: { type: "string", default: "100" },
-    threads: { type: "string", default: String(1 + availableParallelism()) },
-    updates: { type: "string", default: "10" },
-    bursts: { type: "string", default: "20" },
-    seconds: { type: "string", default: "60" },
-    minutes: { type: "string", default: "60" },
-    part: { type: "string", multiple: true },
-    json: { type: "boolean", default: false },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.agent);
 const [agents, threads, updates, bursts, seconds] = [
   values.agents,
   values.threads,

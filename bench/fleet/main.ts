@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createSecret } from "@arctic/host";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { limited, median, report, row } from "../support/report.ts";
 import { call, cpuMsOf, type Member, nextEvent, spreadMs, startMember } from "./members.ts";
 import { measureSerf } from "./serf.ts";
@@ -23,13 +24,7 @@ const AS_RELEASED = { atMost: 1, limit: 1.2 };
 const RIVALS = join(import.meta.dirname, "../../build/rivals");
 const HYPERCORE = "hypercore@11.39.5";
 
-const { values } = parseFlags({
-  options: {
-    replacements: { type: "string", default: "1000" },
-    "shared-only": { type: "boolean" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.fleet);
 
 /** Runs a job on members that have all met. `settingsOf` gets the first member, once there is one. */
 async function withMembers<T>(

@@ -1,7 +1,7 @@
 import { cpus } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { processorSeconds, residentMb, watchLoad } from "../dataplane/load.ts";
 import { withTestbeds } from "../dataplane/testbeds.ts";
 import { limited, median, type Row, report, row, shown } from "../support/report.ts";
@@ -13,18 +13,7 @@ import { type BranchProcess, openStar, type Star } from "./testbed.ts";
  * the branches vanish and return.
  */
 
-const { values } = parseFlags({
-  options: {
-    sites: { type: "string", default: "200" },
-    /** The duration of each measurement. */
-    seconds: { type: "string", default: "30" },
-    /** Longer than the ten minutes after which a member closes a link that it does not need. */
-    "idle-seconds": { type: "string", default: "660" },
-    /** Another built checkout, whose programs run instead. */
-    checkout: { type: "string", default: fileURLToPath(new URL("../..", import.meta.url)) },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.hub);
 const sites = numberFlag("sites", values.sites, 2);
 const seconds = numberFlag("seconds", values.seconds, 1);
 const idleSeconds = numberFlag("idle-seconds", values["idle-seconds"], 1);

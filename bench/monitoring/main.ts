@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { type Contender, interleave } from "../dataplane/rounds.ts";
 import { bulkContender, bulkRow, connectionContender, connectionRow, SERVER } from "../dataplane/tcp-contenders.ts";
 import { arcticTestbed, BUILT, namespacesOf, withTestbeds } from "../dataplane/testbeds.ts";
@@ -15,13 +16,7 @@ type ArcticTestbed = Awaited<ReturnType<typeof arcticTestbed>>;
 const FLOWS = fileURLToPath(new URL("./flows.py", import.meta.url));
 const TARGET = 0.97;
 
-const { values } = parseFlags({
-  options: {
-    rounds: { type: "string", default: "7" },
-    flows: { type: "string", default: "50000" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.monitoring);
 
 const rows = await withTestbeds(async (open) => {
   const on = { ...(await open(arcticTestbed(1, BUILT, ["--flow-log", "on"]))), name: "flow log on" };

@@ -3,6 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { type Cluster, formCluster, PROGRAMS } from "../../test/system/networks/cluster.ts";
 import type { Place, Setup } from "../../test/system/networks/model/layout.ts";
@@ -14,14 +15,7 @@ import { limited, median, type Row, report, shown, withBaseline } from "../suppo
  * dnsmasq alone, how soon each site answers a change, the queries lost during changes and restarts, and memory.
  */
 
-const { values } = parseFlags({
-  options: {
-    names: { type: "string", default: "5000" },
-    rounds: { type: "string", default: "7" },
-    queries: { type: "string", default: "2000" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.names);
 const nameCount = numberFlag("names", values.names, 1);
 const rounds = numberFlag("rounds", values.rounds, 1);
 const queries = numberFlag("queries", values.queries, 1);

@@ -1,5 +1,6 @@
 import { fileURLToPath } from "node:url";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { BUILT, NODE } from "../dataplane/testbeds.ts";
@@ -10,13 +11,7 @@ import { limited, type Row, report, row, tableOf } from "../support/report.ts";
  * direction.
  */
 
-const { values } = parseFlags({
-  options: {
-    mbps: { type: "string", multiple: true, default: ["10", "100", "1000"] },
-    seconds: { type: "string", default: "10" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.limits);
 
 const STREAM = fileURLToPath(new URL("../../testkit/src/traffic/stream.ts", import.meta.url));
 const SERVER = "10.71.3.2";

@@ -1,4 +1,5 @@
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { residentMb } from "../dataplane/load.ts";
 import { nebulaPair } from "../dataplane/nebula.ts";
 import { type Contender, interleave, medianRow } from "../dataplane/rounds.ts";
@@ -34,13 +35,7 @@ import { limited, type Row, report, row, shown } from "../support/report.ts";
 /** `--part NAME` runs one part and can be repeated. `--rounds N` sets the number of undisturbed rounds. */
 const PARTS = { "one-hop": oneHop, bulk, busy, connections, latency, memory } as const;
 
-const { values } = parseFlags({
-  options: {
-    part: { type: "string", multiple: true },
-    rounds: { type: "string", default: "5" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.pegasus);
 
 async function main(): Promise<void> {
   const rows: Row[] = [];

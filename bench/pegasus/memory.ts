@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { routed } from "@arctic/testkit/dataplanes/plans.ts";
 import { namespaceNamed, pidsOf, proportionalMb, residentMb } from "../dataplane/load.ts";
@@ -13,14 +14,7 @@ import { figure, limited, type Row, report, shown } from "../support/report.ts";
  * before and after the load. Also compares the memory of each idle program with its budget.
  */
 
-const { values } = parseFlags({
-  options: {
-    connections: { type: "string", default: "10000" },
-    downloads: { type: "string", default: "200" },
-    feeds: { type: "string", default: "500" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.memory);
 const CROWD = fileURLToPath(new URL("../dataplane/programs/crowd.py", import.meta.url));
 const AGENT = fileURLToPath(new URL("../../packages/agent/dist/main.js", import.meta.url));
 const SERVER = "10.71.3.2";

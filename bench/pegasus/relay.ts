@@ -1,6 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { lanOf, makeNatWorld, type NatWorld, type Site, uplinkOf } from "@arctic/testkit/dataplanes/nat-world.ts";
 import { BUILT } from "../dataplane/testbeds.ts";
 import { download, mbitOf, serveDownloads } from "../dataplane/traffic.ts";
@@ -11,16 +12,7 @@ import { type Row, report, row } from "../support/report.ts";
  * each site's uplink.
  */
 
-const { values } = parseFlags({
-  options: {
-    /** The round trip of each uplink, in ms. */
-    distance: { type: "string", multiple: true, default: ["2", "40"] },
-    /** The rate of each uplink, in Mbit/s. A busy machine does not reach the configured rate. */
-    rate: { type: "string", default: "150" },
-    seconds: { type: "string", default: "6" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.relay);
 
 const DISTANCE = fileURLToPath(new URL("../../examples/quickstart/programs/distance.ts", import.meta.url));
 

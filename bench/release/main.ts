@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { type Contender, interleave, medianRow } from "../dataplane/rounds.ts";
 import {
   bulkContender,
@@ -22,16 +23,7 @@ import { measureIdleSite, PING_EVERY_S } from "./idle-site.ts";
  */
 
 const PARTS = { lan, idle, site } as const;
-const { values } = parseFlags({
-  options: {
-    part: { type: "string", multiple: true },
-    rounds: { type: "string", default: "7" },
-    /** The number of idle flows, and how long their CPU time is measured. Pegasus probes each flow once a minute. */
-    flows: { type: "string", default: "10000" },
-    seconds: { type: "string", default: "60" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.release);
 const RELEASE = join(releaseCheckout(), "packages/dataplane/dist/main.js");
 
 async function roundsOf<C extends Testbed, T>(testbeds: readonly C[], contender: (testbed: C) => Contender<T>) {

@@ -4,6 +4,7 @@ import { basename, resolve } from "node:path";
 import { choiceFlag, numberFlag, parseFlags, refuse } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
 import { builtFileIn } from "@arctic/testkit/cluster/cluster.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { inParallel } from "@arctic/testkit/sites/jobs.ts";
 import { report } from "../support/report.ts";
 import { attempt } from "../support/side-by-side.ts";
@@ -16,24 +17,7 @@ import type { Contender } from "./testbed.ts";
 /** On a faster path, each contender needs the machine for itself. */
 const MOST_SHARED_MBIT = 60;
 
-const { values } = parseFlags({
-  options: {
-    path: { type: "string", multiple: true },
-    /** Draws this many paths from the seed, instead of the default paths. */
-    seed: { type: "string" },
-    drawn: { type: "string", default: "20" },
-    job: { type: "string", multiple: true },
-    way: { type: "string", multiple: true },
-    /** A built checkout, which runs as a further contender. */
-    against: { type: "string", multiple: true, default: [] },
-    runs: { type: "string", default: "3" },
-    seconds: { type: "string", default: "8" },
-    "give-up": { type: "string", default: "2" },
-    /** The number of paths that are measured at the same time. More than two overload two cores. */
-    "side-by-side": { type: "string", default: "2" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.scorecard);
 
 const contenders = chooseContenders();
 const plan: Plan = {

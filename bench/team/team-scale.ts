@@ -5,6 +5,7 @@ import { join } from "node:path";
 import type { openTeam } from "@arctic/team";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import * as z from "zod";
 import { figure, median, type Row, report, row } from "../support/report.ts";
 import { fill, joinInChromium } from "./join.ts";
@@ -14,17 +15,7 @@ import { fill, joinInChromium } from "./join.ts";
  * Then compares a join in Chromium with a join in Node. `--chromium-only` leaves out the first part.
  */
 
-const { values } = parseFlags({
-  options: {
-    records: { type: "string", multiple: true, default: ["5000", "20000"] },
-    rounds: { type: "string", default: "3" },
-    "chromium-records": { type: "string", default: "10000" },
-    "chromium-only": { type: "boolean" },
-    json: { type: "boolean" },
-    /** Makes one measurement of this checkout, in a process of its own. */
-    checkout: { type: "string" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS["team-scale"]);
 const PARTS = ["start-up", "sync"] as const;
 
 interface Cost {

@@ -1,5 +1,6 @@
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { makeHosts } from "@arctic/testkit/hosts/world.ts";
 import { placesOf } from "../../test/system/networks/sites.ts";
 import { type Row, report } from "../support/report.ts";
@@ -11,15 +12,7 @@ import { SETUP, startTestbed } from "./device-testbed.ts";
  * device's throughput compared with bare WireGuard.
  */
 
-const { values } = parseFlags({
-  options: {
-    part: { type: "string", multiple: true },
-    devices: { type: "string", default: "250" },
-    rounds: { type: "string", default: "5" },
-    seconds: { type: "string", default: "3" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.devices);
 const parts = choiceFlag("part", values.part, ["join", "rate"] as const);
 const size = {
   devices: numberFlag("devices", values.devices, 2),

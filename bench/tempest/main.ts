@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { choiceFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { PEER_A, PEER_B, service } from "@arctic/testkit/dataplanes/plans.ts";
 import { ensureUnpacked } from "../../test/lab/image.ts";
 import { loadNow, namespaceNamed, pidsOf, residentMb, secondsBetween } from "../dataplane/load.ts";
@@ -18,13 +19,7 @@ import { numberedId, routerRows } from "./router.ts";
  * which has segmentation offloads, and a router's own traffic with and without Arctic.
  */
 
-const { values } = parseFlags({
-  options: {
-    rounds: { type: "string", default: "5" },
-    part: { type: "string", multiple: true },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.tempest);
 const SERVER = "10.71.3.2";
 const SECONDS = 3;
 const PEERS = 100;

@@ -1,4 +1,5 @@
 import { choiceFlag, numberFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
+import { BENCHMARKS } from "@arctic/testkit/commands/benchmarks.ts";
 import { startTwoUplinks } from "@arctic/testkit/hosts/two-uplinks.ts";
 import { BUILT, withTestbeds } from "../dataplane/testbeds.ts";
 import { serveCalls, serveDownloads } from "../dataplane/traffic.ts";
@@ -8,18 +9,7 @@ import { TRIALS, type Trial, WARM_S } from "./trials.ts";
 
 /** Compares Arctic with the kernel's MPTCP on a site with two emulated uplinks. */
 
-const { values } = parseFlags({
-  options: {
-    /** A name in `TRIALS`. */
-    part: { type: "string", multiple: true },
-    seconds: { type: "string", default: "9" },
-    /** How long the bytes on an idle backup are counted. */
-    "idle-seconds": { type: "string", default: "150" },
-    /** Parts run concurrently as long as their rates add up to at most this value, in Mbit/s. */
-    "side-by-side": { type: "string", default: "120" },
-    json: { type: "boolean" },
-  },
-});
+const { values } = parseFlags(BENCHMARKS.uplinks);
 const parts = choiceFlag("part", values.part, Object.keys(TRIALS) as (keyof typeof TRIALS)[]);
 const sizes = {
   seconds: numberFlag("seconds", values.seconds, WARM_S + 2),

@@ -8,7 +8,7 @@ import {
   visibleDirectory,
 } from "./host/user-namespace.ts";
 import { missingForLines } from "./lines/line.ts";
-import { type Options, parseOptions, usage } from "./options.ts";
+import { type Options, readOptions } from "./options.ts";
 import { closeRun, openRun, type Run, removeLeftovers } from "./run.ts";
 import { type Outcome, runWithTraffic } from "./steps.ts";
 import { printLogs, printSummary, stayUp } from "./summary.ts";
@@ -120,15 +120,5 @@ async function withoutTraffic(run: Run, missing: readonly string[]) {
   return runControlPlane(run);
 }
 
-let options: Options | "help";
-try {
-  options = parseOptions(process.argv.slice(2));
-} catch (error) {
-  process.stderr.write(`${(error as Error).message}\n\n${usage}`);
-  process.exit(2);
-}
-if (options === "help") process.stdout.write(usage);
-else {
-  const code = await main(options);
-  process.exitCode = process.exitCode === undefined ? code : process.exitCode || code;
-}
+const code = await main(readOptions());
+process.exitCode = process.exitCode === undefined ? code : process.exitCode || code;

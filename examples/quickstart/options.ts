@@ -12,7 +12,7 @@ export type Options = {
   runDirectory: string;
 };
 
-export const usage = `npm start -- [--once] [--quick] [--json] [--control-plane] [--run-dir DIR]
+const usage = `npm start -- [--once] [--quick] [--json] [--control-plane] [--run-dir DIR]
 
   --once           run the checks, remove everything, exit 0 only if every check passed
   --quick          skip the distant sites and the two uplinks, which take over a minute, and download less
@@ -21,8 +21,20 @@ export const usage = `npm start -- [--once] [--quick] [--json] [--control-plane]
   --run-dir DIR    directory for state and logs while it runs (must not contain anything else)
 `;
 
-/** Parses the command line. Throws an Error if an option is invalid. */
-export function parseOptions(args: readonly string[]): Options | "help" {
+/** Reads the command line. Exits after `--help`, and with code 2 if an option is invalid. */
+export function readOptions(): Options {
+  try {
+    const options = parseOptions(process.argv.slice(2));
+    if (options !== "help") return options;
+    process.stdout.write(usage);
+    return process.exit(0);
+  } catch (error) {
+    process.stderr.write(`${(error as Error).message}\n\n${usage}`);
+    return process.exit(2);
+  }
+}
+
+function parseOptions(args: readonly string[]): Options | "help" {
   const { values } = parseArgs({
     args: [...args],
     options: {

@@ -3,6 +3,7 @@ import { chmod, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
+import { parseFlags } from "../support/arguments.mjs";
 import { trafficPackages } from "../support/debian.mjs";
 import { pinnedNode, root } from "../support/pinned-node.mjs";
 import { Failure, main, step } from "../support/progress.mjs";
@@ -24,6 +25,10 @@ const SOURCES = {
 
 /** `npm run installs`: installs the programs as users do, outside the checkout, and sends traffic through a cluster of them. */
 await main(async () => {
+  parseFlags({
+    usage: "npm run installs",
+    about: "Installs the programs outside the checkout, and sends traffic through them.",
+  });
   await setup({ debian: trafficPackages });
   // An installation mostly waits, for the registry or for an emulated path.
   const results = await Promise.allSettled([...Object.keys(SOURCES).map(checkSource), checkLibraries()]);

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseFlags } from "../support/arguments.mjs";
 import { pinnedNode, root } from "../support/pinned-node.mjs";
 import { Failure, main, step } from "../support/progress.mjs";
 import { pathOfPinnedNode, runOrFail } from "../support/run.mjs";
@@ -20,6 +21,7 @@ const WAIT_MS = 60_000;
  * Node, Bun and Deno, and the React example in Chromium.
  */
 await main(async () => {
+  parseFlags({ usage: "npm run runtimes", about: "Runs the packed libraries in Node, Bun, Deno and Chromium." });
   await setup({ debian: ["chromium"] });
   await runLibraryExamples();
   const folder = await mkdtemp(join(tmpdir(), "arctic-runtimes-"));

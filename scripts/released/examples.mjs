@@ -1,6 +1,7 @@
 import { cpSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { examplesIn } from "../installs/readme-examples.mjs";
+import { parseFlags } from "../support/arguments.mjs";
 import { pinnedNode, root } from "../support/pinned-node.mjs";
 import { Failure, main, step } from "../support/progress.mjs";
 import { LAST_RELEASE } from "../support/release.mjs";
@@ -25,6 +26,10 @@ const CONFIGURATION = {
 
 /** `npm run test:released`: runs the programs of the last release's manual against this checkout's packages. */
 await main(async () => {
+  parseFlags({
+    usage: "npm run test:released",
+    about: "Runs the programs of the last release's manual against this checkout.",
+  });
   await setup({ debian: ["chromium"] });
   rmSync(FOLDER, { recursive: true, force: true });
   mkdirSync(FOLDER, { recursive: true });

@@ -1,5 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { parseFlags } from "../support/arguments.mjs";
 import { root } from "../support/pinned-node.mjs";
 import { Failure, main } from "../support/progress.mjs";
 import { namesOf } from "./names.mjs";
@@ -13,7 +14,11 @@ const RECORD = join(root, "test/released/record.txt");
  * `node scripts/released/main.mjs CHECKOUT` replaces the record with that of a built checkout.
  */
 await main(() => {
-  const [checkout] = process.argv.slice(2);
+  const [checkout] = parseFlags({
+    usage: "node scripts/released/main.mjs [CHECKOUT]",
+    about: "Compares this checkout with the record of the last release, or replaces the record with that of CHECKOUT.",
+    allowPositionals: true,
+  }).positionals;
   return checkout === undefined ? compare() : write(resolve(checkout));
 });
 

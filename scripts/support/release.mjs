@@ -4,18 +4,15 @@ import { root } from "./pinned-node.mjs";
 import { step } from "./progress.mjs";
 import { runOrFail } from "./run.mjs";
 
-export const LAST_RELEASE = "82648dde";
+export const LAST_RELEASE = "5dbea9da";
 
 /**
- * Takes `--from COMMIT` out of the arguments, and builds that commit, or the last release, below build/releases once.
- * `--from FOLDER` names a checkout that is built already.
+ * Tells the programs of this run where a release is. Builds the commit below build/releases once, unless `wanted` is the folder of a built
+ * checkout.
  */
-export async function withBuiltRelease(args) {
-  const at = args.indexOf("--from");
-  const wanted = at < 0 ? LAST_RELEASE : (args[at + 1] ?? "");
+export async function useRelease(wanted = LAST_RELEASE) {
   const isBuilt = wanted !== "" && existsSync(join(wanted, "packages/agent/dist/main.js"));
   process.env.ARCTIC_RELEASE_CHECKOUT = isBuilt ? resolve(wanted) : await builtCommit(wanted);
-  return at < 0 ? args : args.toSpliced(at, 2);
 }
 
 /** Builds a commit below build/releases once, and returns its folder. */

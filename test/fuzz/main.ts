@@ -1,12 +1,7 @@
-import { parseArgs } from "node:util";
+import { parseFlags, refuse } from "@arctic/testkit/base/flags.ts";
 import { runJobs } from "@arctic/testkit/base/worker-pool.ts";
+import { FUZZ } from "@arctic/testkit/commands/searches.ts";
 import { type BatchResult, RUNS_PER_BATCH, runBatch } from "./run.ts";
-
-const HELP = `Usage: npm run fuzz -- [--runs N] [--seed S]
-
-Feeds mutated frames and documents to core, 100,000 by default, on all cores. Each failure prints a command
-that replays it.
-`;
 
 interface Answer {
   readonly seed: number;
@@ -16,7 +11,7 @@ interface Answer {
 }
 
 if (process.send !== undefined) serve();
-else process.exitCode = await main(process.argv.slice(2));
+else process.exitCode = await main();
 
 /** A worker process: runs the batches that the parent requests. */
 function serve(): void {
@@ -28,10 +23,8 @@ function serve(): void {
   process.on("disconnect", () => process.exit());
 }
 
-async function main(args: readonly string[]): Promise<number> {
-  const asked = flagsFrom(args);
-  if (typeof asked === "number") return asked;
-  const { batches, seed } = asked;
+async function main(): Promise<number> {
+  const { batches, seed } = readFlags();
   const total = { runs: 0, failed: 0, slowestMs: 0, firstHeap: 0, lastHeap: 0 };
   const onAnswer = ({ seed: of, result, heap }: Answer) => {
     total.runs += result.runs;
@@ -53,25 +46,11 @@ async function main(args: readonly string[]): Promise<number> {
   return total.failed === 0 ? 0 : 1;
 }
 
-function flagsFrom(args: readonly string[]): { readonly batches: number; readonly seed: number } | number {
-  try {
-    const options = {
-      runs: { type: "string", default: "100000" },
-      seed: { type: "string", default: "1" },
-      help: { type: "boolean", default: false },
-    } as const;
-    const { values } = parseArgs({ args: [...args], options });
-    if (values.help) {
-      process.stdout.write(HELP);
-      return 0;
-    }
-    const runs = Number(values.runs);
-    const seed = Number(values.seed);
-    if (Number.isSafeInteger(runs) && runs >= 1 && Number.isSafeInteger(seed) && seed >= 1)
-      return { batches: Math.ceil(runs / RUNS_PER_BATCH), seed };
-    process.stderr.write("--runs and --seed take whole numbers from 1\n");
-  } catch (error) {
-    process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n`);
-  }
-  return 2;
+function readFlags(): { readonly batches: number; readonly seed: number } {
+  const { values } = parseFlags(FUZZ);
+  const runs = Number(values.runs);
+  const seed = Number(values.seed);
+  if (![runs, seed].every((one) => Number.isSafeInteger(one) && one >= 1))
+    refuse("--runs and --seed take whole numbers from 1");
+  return { batches: Math.ceil(runs / RUNS_PER_BATCH), seed };
 }

@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
+import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { LAB } from "@arctic/testkit/commands/tools.ts";
 import { Checks } from "./checks.ts";
 import { container } from "./container.ts";
 import { emulator, emulatorOf } from "./emulator.ts";
@@ -11,25 +12,9 @@ import { ensureNetwork, removeNetwork } from "./network.ts";
 import { testPackage, withVersion } from "./package-test.ts";
 import { builtPackages } from "./packages.ts";
 import { testSystem } from "./systems/system-test.ts";
-import { SYSTEMS, systemNamed } from "./systems/systems.ts";
+import { systemNamed } from "./systems/systems.ts";
 
 /** Runs Debian hosts with systemd on this machine, to test Arctic as users install it. Needs root, on Debian. */
-
-const HELP = `npm run lab -- COMMAND
-
-  test [--from DEB]   install the package on two hosts, form a cluster, carry traffic, reboot, upgrade, purge;
-                      --from is the release to upgrade from
-  verify [--from DEB] the same with hosts in QEMU, which boot Debian's kernel and have its WireGuard; takes about an hour
-  system NAME...      install the package on a system in QEMU, form a cluster, and carry TCP and UDP; the names are
-                      ${Object.keys(SYSTEMS).join(", ")}
-                      NAME+NAME combines systems of one machine, such as apparmor+networkd+flowtable
-  up HOST...          start hosts: letters from a to f
-  run HOST LINE...    run a shell command on a host, as root
-  put HOST FILE...    copy files into its /root
-  reboot HOST...      restart hosts, and wait until they are up
-  down [HOST...]      stop hosts and delete their disks
-  purge               stop all hosts, and remove the network and the images
-`;
 
 const [verb, ...args] = process.argv.slice(2);
 const named = (names: readonly string[]): Host[] => names.map((name) => new Host(container, name));
@@ -42,7 +27,7 @@ process.exitCode = await main().catch((error: unknown) => {
 });
 
 async function main(): Promise<number> {
-  if (verb !== undefined && process.getuid?.() !== 0) throw new Error("the lab starts whole systems: run it as root");
+  if (process.getuid?.() !== 0) throw new Error("the lab starts whole systems: run it as root");
   switch (verb) {
     case "test":
       return test(container);
@@ -77,8 +62,7 @@ async function main(): Promise<number> {
       rmSync(LAB_FOLDER, { recursive: true, force: true });
       return 0;
     default:
-      process.stdout.write(HELP);
-      return verb === undefined || verb === "help" ? 0 : 2;
+      throw new Error(`there is no command ${verb}`);
   }
 }
 
@@ -91,7 +75,7 @@ async function stopAll(): Promise<void> {
  * passed. Removes the hosts unless --keep is given.
  */
 async function test(backend: Backend): Promise<number> {
-  const { values } = parseArgs({ args, options: { from: { type: "string" }, keep: { type: "boolean" } } });
+  const { values } = parseFlags(LAB, args);
   const work = mkdtempSync(join(tmpdir(), "arctic-lab-"));
   const checks = new Checks();
   const hosts = [new Host(backend, "a"), new Host(backend, "b")] as const;
@@ -113,7 +97,7 @@ async function test(backend: Backend): Promise<number> {
 
 /** Tests each named system, paired with a container. Returns exit code 0 if every check passed. */
 async function testSystems(): Promise<number> {
-  const { values, positionals } = parseArgs({ args, options: { keep: { type: "boolean" } }, allowPositionals: true });
+  const { values, positionals } = parseFlags(LAB, args);
   const systems = (positionals.length === 0 ? [""] : positionals).map(systemNamed);
   const checks = new Checks();
   await ensureNetwork();

@@ -1,23 +1,12 @@
-/**
- * Plays seeded histories through the real commands and agents, and compares each step with the model of `model.ts`.
- *
- *     --histories N   how many histories to play (100)
- *     --seed N        the first seed (1)
- *     --verbose       also print the steps of histories that pass
- */
+/** Plays seeded histories through the real commands and agents, and compares each step with the model of `model.ts`. */
 
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { SIMULATE_REVOCATION } from "@arctic/testkit/commands/searches.ts";
 import { Cluster } from "./cluster.ts";
 import { playHistory } from "./history.ts";
 
-const { values } = parseFlags({
-  options: {
-    histories: { type: "string", default: "100" },
-    seed: { type: "string", default: "1" },
-    verbose: { type: "boolean", default: false },
-  },
-});
+const { values } = parseFlags(SIMULATE_REVOCATION);
 const count = positiveInteger("histories");
 const firstSeed = positiveInteger("seed");
 const cluster = new Cluster();

@@ -1,7 +1,7 @@
 import { runJobs } from "@arctic/testkit/base/worker-pool.ts";
 import { type Fault, type FaultCounts, noFaults } from "./faults.ts";
 import { traceOf } from "./membership/scenario.ts";
-import { type Batch, batchFrom, HELP, scenarioNamed } from "./options.ts";
+import { type Batch, readBatch, scenarioNamed } from "./options.ts";
 import type { Answer, Job } from "./worker.ts";
 
 /** Totals of a batch. */
@@ -12,13 +12,8 @@ interface Totals {
   readonly counts: FaultCounts;
 }
 
-const batch = batchFrom(process.argv.slice(2));
-if (batch === "help") process.stdout.write(HELP);
-else if ("wrong" in batch) {
-  process.stderr.write(`${batch.wrong}\n`);
-  process.exitCode = 2;
-} else if (batch.isVerbose) process.exitCode = printTraces(batch);
-else process.exitCode = await run(batch);
+const batch = readBatch();
+process.exitCode = batch.isVerbose ? printTraces(batch) : await run(batch);
 
 /** Prints each history, with a minimal reproduction if it fails. Returns the exit code. */
 function printTraces({ from, seeds, isHostile }: Batch): number {

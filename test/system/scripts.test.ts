@@ -28,6 +28,41 @@ describe("two setups of one checkout at once", () => {
   });
 });
 
+describe("a script reads its arguments first", () => {
+  const { scripts } = JSON.parse(readFileSync(join(CHECKOUT, "package.json"), "utf8")) as {
+    scripts: Record<string, string>;
+  };
+  const commands = Object.values(scripts).filter((command) => command.startsWith("node "));
+
+  /** Node's permission model lets the script read files, but neither write a file nor start a program. */
+  function runReadOnly(command: string) {
+    const args = ["--permission", "--allow-fs-read=*", ...command.split(" ").slice(1)];
+    return spawnSync(process.execPath, args, { cwd: CHECKOUT, encoding: "utf8" });
+  }
+
+  test.each([
+    ...commands,
+    "node scripts/bench.mjs access apply",
+    "node scripts/bench.mjs scorecard --record",
+    "node scripts/compare.mjs sockets",
+    "node scripts/lab.mjs test",
+  ])("%s --help", (command) => {
+    expect(runReadOnly(`${command} --help`)).toMatchObject({ status: 0, stdout: expect.stringContaining("npm ") });
+  });
+
+  test.each([
+    // Only vitest knows all flags of the tests.
+    ...commands.filter((command) => !/test\.mjs|bench\.mjs/.test(command)).map((command) => `${command} --unknown`),
+    "node scripts/bench.mjs hub --unknown",
+    "node scripts/bench.mjs hub --sites many",
+    "node scripts/chaos.mjs unknown",
+    "node scripts/lab.mjs unknown",
+    "node scripts/package.mjs --arch unknown",
+  ])("%s is refused", (command) => {
+    expect(runReadOnly(command)).toMatchObject({ status: 2, stderr: expect.stringMatching(/unknown|many|chaos/) });
+  });
+});
+
 describe("the selection of tests", () => {
   const evaluate = (expression: string): unknown =>
     JSON.parse(runScript("test-selection", `console.log(JSON.stringify(${expression} ?? null))`).stdout);

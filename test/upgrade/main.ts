@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { withCleanup } from "@arctic/testkit/base/cleanup.ts";
 import { choiceFlag, parseFlags } from "@arctic/testkit/base/flags.ts";
 import { releaseCheckout } from "@arctic/testkit/base/programs.ts";
+import { UPGRADE } from "@arctic/testkit/commands/searches.ts";
 import { makeBackbone } from "@arctic/testkit/hosts/backbone.ts";
 import { Checks } from "./checks.ts";
 import { LANS } from "./lans.ts";
@@ -18,11 +19,11 @@ import { upgradeCluster } from "./upgrade.ts";
 
 const LAST_LINES = 20;
 
-const { values } = parseFlags({ options: { first: { type: "string", multiple: true } } });
+const { values } = parseFlags(UPGRADE);
 const checks = new Checks();
 let failed = 0;
 
-for (const first of choiceFlag("first", values.first, ["alpha", "gamma"] as const)) {
+for (const first of choiceFlag("first", values.first, UPGRADE.options.first.choices)) {
   const folder = await mkdtemp(join(tmpdir(), "arctic-upgrade-"));
   const world = await makeBackbone([...LANS.map(({ name }) => name), ...LAPTOPS]);
   const programs = clusterIn(world);

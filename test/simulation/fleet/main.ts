@@ -1,19 +1,9 @@
-/** `npm run simulate:fleet -- [--succession | --deploys | --promises | --long-lines] [--replicas N] [--replacements N] [--seeds N] [--from SEED]` */
+/** `npm run simulate:fleet`: runs fleets in virtual time. */
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { SIMULATE_FLEET } from "@arctic/testkit/commands/searches.ts";
 import { usePlainChannel } from "../team/world.ts";
 
-const { values } = parseFlags({
-  options: {
-    succession: { type: "boolean" },
-    deploys: { type: "boolean" },
-    promises: { type: "boolean" },
-    "long-lines": { type: "boolean" },
-    replicas: { type: "string", default: "5" },
-    replacements: { type: "string" },
-    seeds: { type: "string", default: "1" },
-    from: { type: "string", default: "1" },
-  },
-});
+const { values } = parseFlags(SIMULATE_FLEET);
 usePlainChannel();
 const { Succession } = await import("./succession.ts");
 const { Deploys } = await import("./deploys.ts");

@@ -1,20 +1,7 @@
-/**
- * `npm run compare -- failures [WORD…]` runs the failure matrix, or the failures whose names contain one of the words,
- * such as `wan`, `server/reboot`, `after-exit-upgrade`, `upgrades`, `host`, `exit/lan` or `reports`. It marks a fault with ✗, and a difference that the manual lists
- * with ~.
- *
- *     --all                  also prints the cells that are equal
- *     --logs                 prints the gateways' logs after a fault
- *     --no-programs          leaves out PostgreSQL, OpenSSH, Mosquitto and HAProxy
- *     --no-reports           does not judge the reports
- *     --tolerance SECONDS    how much later than behind routers an application may notice. Default: 15, and 10 for the
- *                            recovery from a host event
- *     --away SECONDS         how long a host event lasts
- *     --jobs N               how many clusters run at once
- *     --from COMMIT|FOLDER   runs another version of Arctic
- */
+/** `npm run compare -- failures`: runs the failure matrix. */
 import { availableParallelism } from "node:os";
 import { numberFlag, parseFlags, refuse } from "@arctic/testkit/base/flags.ts";
+import { COMPARE } from "@arctic/testkit/commands/searches.ts";
 import { HOST_EVENTS } from "./host/events.ts";
 import { type HostResult, playHostEvents } from "./host/run.ts";
 import { cellText } from "./judge.ts";
@@ -29,19 +16,7 @@ import { playUpgrades, UPGRADES } from "./upgrades.ts";
 
 const MARKS = { equal: "=", known: "~", fault: "✗" } as const;
 
-const { values, positionals: words } = parseFlags({
-  options: {
-    all: { type: "boolean", default: false },
-    logs: { type: "boolean", default: false },
-    programs: { type: "boolean", default: true },
-    reports: { type: "boolean", default: true },
-    tolerance: { type: "string" },
-    away: { type: "string", default: "3" },
-    jobs: { type: "string", default: "5" },
-  },
-  allowPositionals: true,
-  allowNegative: true,
-});
+const { values, positionals: words } = parseFlags(COMPARE.failures);
 const names = [...FAILURES, ...UPGRADES, ...HOST_EVENTS.map(lasting), ...REPORT_SERIES].map(({ name }) => name);
 const unknown = words.find((word) => !names.some((name) => name.includes(word)));
 if (unknown !== undefined) refuse(`No failure has "${unknown}" in its name. There are: ${names.join(", ")}.`);

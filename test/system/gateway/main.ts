@@ -1,5 +1,6 @@
 import { once } from "node:events";
 import { parseFlags } from "@arctic/testkit/base/flags.ts";
+import { COMPARE } from "@arctic/testkit/commands/searches.ts";
 import type { Options } from "../networks/compare.ts";
 import { compareDeletions } from "../networks/deletions/compare.ts";
 import { playHistories } from "../networks/run.ts";
@@ -10,30 +11,8 @@ import { compare, type Scenario, scenarioText } from "./compare.ts";
 import { ALL_CONFIGURATIONS, type ConfigurationName } from "./configurations.ts";
 import { sampleOf } from "./sample.ts";
 
-/**
- * `npm run compare` compares Arctic with plain routers in three ways, and then plays a sample of
- * `npm run compare -- sockets`. If the arguments select some comparisons, only those run.
- *
- *     --count N [KEY=VALUE…]   scenarios with a service. The words fix parts of each scenario.
- *     --histories N            histories with networks and rules
- *     --deletions              deletions of devices, rules, networks and services under running flows
- *     --seed N                 the seed of the scenarios, and of the first history
- *     --jobs N                 how many scenarios or clusters run at once
- *     --settle SECONDS         how long a difference may last after a step
- *     --hold                   after a difference, keeps the namespaces until Enter is pressed
- */
-const { values, positionals } = parseFlags({
-  options: {
-    count: { type: "string" },
-    histories: { type: "string" },
-    deletions: { type: "boolean", default: false },
-    seed: { type: "string", default: "1" },
-    jobs: { type: "string", default: "3" },
-    settle: { type: "string", default: "20" },
-    hold: { type: "boolean", default: false },
-  },
-  allowPositionals: true,
-});
+/** `npm run compare`: compares Arctic with plain routers. */
+const { values, positionals } = parseFlags(COMPARE.gateway);
 const namesScenarios = values.count !== undefined || positionals.length > 0;
 const runsAll = !namesScenarios && values.histories === undefined && !values.deletions;
 const tally = { passed: 0, failed: 0 };

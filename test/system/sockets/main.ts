@@ -1,19 +1,7 @@
-/**
- * `npm run compare -- sockets` plays seeded sequences of socket calls through routers and through Arctic. It marks a
- * fault with ✗. A difference that the manual lists, or that replays do not repeat, is marked with ~.
- *
- *     --count N              how many sequences are played on each path. Default: 200, and 1 with --play
- *     --seed N
- *     --play SEQUENCE        plays this sequence instead, such as "client connect; server close; client write-tiny"
- *     --path fast|slow       Default: both
- *     --through JOIN         `proxy`, or `tunnel` or `routers`, which must show no difference and so test the test
- *     --jobs N               how many sequences run at once on each path
- *     --shrink SECONDS       when shrinking stops
- *     --hold                 after a fault, keeps the namespaces until Enter is pressed
- *     --from COMMIT|FOLDER   runs another version of Arctic
- */
+/** `npm run compare -- sockets`: plays seeded sequences of socket calls through routers and through Arctic. */
 import { once } from "node:events";
 import { choiceFlag, numberFlag, parseFlags, refuse } from "@arctic/testkit/base/flags.ts";
+import { COMPARE } from "@arctic/testkit/commands/searches.ts";
 import type { Sites } from "@arctic/testkit/sites/sites.ts";
 import { generateSequences } from "./generate.ts";
 import { PATH_NAMES } from "./paths.ts";
@@ -21,20 +9,7 @@ import { compareSequences, DEFAULTS, type Result } from "./run.ts";
 import { parseSequence, type Sequence } from "./sequence.ts";
 import { JOINS } from "./sites.ts";
 
-const { values } = parseFlags({
-  options: {
-    count: { type: "string" },
-    seed: { type: "string", default: "1" },
-    play: { type: "string" },
-    path: { type: "string", multiple: true },
-    through: { type: "string", default: DEFAULTS.through },
-    jobs: { type: "string", default: String(DEFAULTS.jobs) },
-    shrink: { type: "string", default: String(DEFAULTS.shrinkS) },
-    hold: { type: "boolean", default: false },
-    // scripts/compare.mjs takes this flag. It stands here for the list of valid flags.
-    from: { type: "string" },
-  },
-});
+const { values } = parseFlags(COMPARE.sockets);
 const [through = DEFAULTS.through] = choiceFlag("through", [values.through], JOINS);
 const results = await compareSequences(chosenSequences(), choiceFlag("path", values.path, PATH_NAMES), {
   through,

@@ -1,4 +1,5 @@
 /** Compares sequences on one path, in two copies of the sites. */
+import { COMPARE } from "@arctic/testkit/commands/searches.ts";
 import { allOrThrow, inParallel } from "@arctic/testkit/sites/jobs.ts";
 import type { Sites } from "@arctic/testkit/sites/sites.ts";
 import { PATHS, type PathName } from "./paths.ts";
@@ -28,7 +29,13 @@ export interface Result {
   readonly notes: readonly string[];
 }
 
-export const DEFAULTS = { count: 200, through: "proxy", jobs: 40, shrinkS: 60 } as const;
+const { jobs, shrink } = COMPARE.sockets.options;
+export const DEFAULTS = {
+  count: 200,
+  through: "proxy",
+  jobs: Number(jobs.default),
+  shrinkS: Number(shrink.default),
+} as const;
 
 /** A comparison proves nothing about the proxy if the gateways divert its connections. */
 const LEAST_PROXIED_SHARE = 0.95;

@@ -1,21 +1,60 @@
-/** Reads the flags of a benchmark or a search. An invalid flag terminates the program with exit code 2. */
-import { type ParseArgsConfig, parseArgs } from "node:util";
+/**
+ * Reads the command line of a script, a benchmark or a search. `--help` terminates the program with exit code 0, and an invalid
+ * argument with exit code 2. This file imports no package, because the scripts use it before their set-up.
+ */
+import { type ParseArgsConfig, type ParseArgsOptionDescriptor, parseArgs } from "node:util";
+
+interface Flag extends ParseArgsOptionDescriptor {
+  readonly about?: string;
+  readonly choices?: readonly string[];
+}
+
+export interface CommandLine extends ParseArgsConfig {
+  readonly usage: string;
+  readonly about?: string;
+  /** A flag whose default is a number takes only numbers. */
+  readonly options?: Readonly<Record<string, Flag>>;
+}
 
 export function refuse(problem: string): never {
   process.stderr.write(`${problem}\n`);
   process.exit(2);
 }
 
-/** Like `parseArgs`, but answers wrong arguments with the list of the flags. */
-export function parseFlags<C extends ParseArgsConfig>(config: C): ReturnType<typeof parseArgs<C>> {
-  try {
-    return parseArgs(config);
-  } catch (error) {
-    const flags = Object.entries(config.options ?? {}).map(([name, { type }]) =>
-      type === "string" ? `--${name} VALUE` : `--${name}`,
-    );
-    return refuse(`${(error as Error).message}\nValid flags: ${flags.join(", ")}.`);
+export function parseFlags<const C extends CommandLine>(
+  commandLine: C,
+  args: readonly string[] = process.argv.slice(2),
+): ReturnType<typeof parseArgs<C>> {
+  if (args.includes("--help") || args.includes("-h")) {
+    process.stdout.write(helpOf(commandLine));
+    process.exit(0);
   }
+  try {
+    const parsed = parseArgs<C>({ ...commandLine, args });
+    for (const [name, given] of Object.entries(parsed.values)) checkValues(name, given, commandLine.options?.[name]);
+    return parsed;
+  } catch (error) {
+    return refuse(`${(error as Error).message}\n\n${helpOf(commandLine)}`);
+  }
+}
+
+function checkValues(name: string, given: unknown, flag: Flag | undefined): void {
+  const texts = [given].flat().filter((text) => typeof text === "string");
+  if (flag?.choices !== undefined) choiceFlag(name, texts, flag.choices);
+  const [usual] = [flag?.default].flat();
+  if (typeof usual === "string" && /^\d+$/.test(usual)) for (const text of texts) numberFlag(name, text, 0);
+}
+
+export function helpOf({ usage, about, options = {} }: CommandLine): string {
+  const rows = Object.entries(options).map(([name, flag]) => {
+    const value = flag.type === "string" ? ` ${flag.choices?.join("|") ?? "VALUE"}${flag.multiple ? "…" : ""}` : "";
+    const usual = flag.type === "string" ? [flag.default ?? []].flat().join(", ") : "";
+    const text = [flag.about, usual && `(${usual})`].filter(Boolean).join(" ");
+    return { head: `--${flag.default === true ? "no-" : ""}${name}${value}`, text };
+  });
+  const width = Math.max(0, ...rows.map(({ head }) => head.length));
+  const flags = rows.map(({ head, text }) => `  ${head.padEnd(width)}  ${text}`.trimEnd()).join("\n");
+  return `${[`Usage: ${usage}`, about, flags].filter(Boolean).join("\n\n")}\n`;
 }
 
 export function numberFlag(flag: string, text: string, least: number): number {

@@ -1,3 +1,4 @@
+import { SEEDED_SEARCH } from "../commands/searches.ts";
 import { parseFlags } from "./flags.ts";
 
 /**
@@ -8,9 +9,7 @@ export async function runSeededSearch<Drawn extends { readonly text: string }>(
   draw: (seed: number) => Drawn,
   compare: (drawn: Drawn) => Promise<string[]>,
 ): Promise<void> {
-  const { values } = parseFlags({
-    options: { seed: { type: "string", default: "1" }, count: { type: "string", default: "20" } },
-  });
+  const { values } = parseFlags(SEEDED_SEARCH);
   const first = Number(values.seed);
   const count = Number(values.count);
   if (!Number.isInteger(first) || !Number.isInteger(count) || first < 0 || count < 1) {
