@@ -19,26 +19,27 @@ const COMMAND_LINE = {
     "Runs the default tier, or the given files or projects of any tier. Other flags go to vitest, such as --project unit.",
   options: {
     fast: { type: "boolean", about: "run the quick projects, which need no root" },
-    system: { type: "boolean", about: "run the system tier" },
+    system: { type: "boolean", about: "run the system tier, with one sample of each repeated test" },
+    release: { type: "boolean", about: "run the system tier with all repeats" },
   },
 };
 
 /**
  * `npm test [-- VITEST ARGUMENTS]` runs the default tier, or the given files or projects of any tier. `--system` runs
- * the system tier, and `--fast` the quick projects. The output ends with the line `N passed, N failed`. If tests were
+ * the system tier, `--release` the same with all repeats, and `--fast` the quick projects. The output ends with the line `N passed, N failed`. If tests were
  * skipped, one more line says why, and how to run them.
  */
 await main(async () => {
   const words = process.argv.slice(2);
   if (words.includes("--help") || words.includes("-h")) return void process.stdout.write(helpOf(COMMAND_LINE));
-  const isFast = words.includes("--fast");
-  const isSystem = words.includes("--system");
-  if (isFast && isSystem) throw new Failure("--fast and --system select different tests: give only one of them.");
-  const given = words.filter((word) => word !== "--fast" && word !== "--system");
+  const flags = Object.keys(COMMAND_LINE.options).filter((name) => words.includes(`--${name}`));
+  if (flags.length > 1) throw new Failure(`--${flags.join(" and --")} select different tests: give only one of them.`);
+  const isFast = flags[0] === "fast";
+  const given = words.filter((word) => word !== `--${flags[0]}`);
   const args = isFast ? [...FAST_PROJECTS.map((name) => `--project=${name}`), ...given] : given;
   await setup();
   delete process.env.ARCTIC_TEST_TIER;
-  if (isSystem) process.env.ARCTIC_TEST_TIER = "system";
+  if (flags.length > 0 && !isFast) process.env.ARCTIC_TEST_TIER = flags[0];
   if (!isFast) {
     const files = await selectedFiles(args);
     if (files === undefined) process.env.ARCTIC_TEST_TIER ??= "default";

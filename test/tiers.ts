@@ -1,8 +1,11 @@
-/** Assigns each test file to a vitest project, and to one of two tiers: `npm test` or `npm run test:system`. */
+/**
+ * Assigns each test file to a vitest project, and to a tier: `npm test`, `npm run test:system`, or `.ci/run release`, which also runs
+ * the files of the system tier, with all their repeats.
+ */
 import { globSync } from "node:fs";
 import { join } from "node:path";
 
-export const TIERS = ["default", "system"] as const;
+export const TIERS = ["default", "system", "release"] as const;
 export type Tier = (typeof TIERS)[number];
 
 export interface Project {
@@ -11,8 +14,9 @@ export interface Project {
   readonly workload: "computing" | "waiting";
   readonly include: readonly string[];
   readonly exclude?: readonly string[];
-  /** Repeats other projects' files in the system tier, with this `ARCTIC_TEST_LAYOUT`. */
+  /** Repeats other projects' files with this `ARCTIC_TEST_LAYOUT`. The system tier repeats only the file `sample`. */
   readonly layout?: string;
+  readonly sample?: string;
 }
 
 /** These seeded searches on virtual time stand among the unit tests of Pegasus. */
@@ -69,6 +73,7 @@ export const PROJECTS: readonly Project[] = [
     name: "nat-headquarters",
     workload: "waiting",
     layout: "headquarters",
+    sample: "packages/cli/test/integration/second-day.test.ts",
     include: [
       ...CLI_ON_CLUSTERS,
       "packages/cli/test/integration/{cluster,credentials,join,second-day,shared-tickets,stolen-secret}.test.ts",
@@ -79,6 +84,7 @@ export const PROJECTS: readonly Project[] = [
     name: "nat-branch",
     workload: "waiting",
     layout: "branch",
+    sample: "packages/cli/test/integration/operator/failover.test.ts",
     // A client secret is never relayed, so its operator must work at the enrolling gateway.
     include: [...CLI_ON_CLUSTERS, "packages/cli/test/integration/operator/sign-in.test.ts"],
   },
@@ -111,7 +117,13 @@ export const SYSTEM_TIER: readonly string[] = [
   "packages/dataplane/test/unit/repair/{no-harm,path-loss}.test.ts",
   "test/{attacks,fuzz,revocation}/*.test.ts",
   "test/conformance/second-implementation.test.ts",
-  "test/simulation/{simulation,storm,fleet/fleet,team/team,large/absent-limit}.test.ts",
+  "test/simulation/{simulation,storm,fleet/fleet,team/team}.test.ts",
+];
+
+/** The files that only `.ci/run release` runs: the manual on further layouts, its longest pages, and the largest simulation. */
+export const RELEASE_TIER: readonly string[] = [
+  "test/system/manual/{beside-routers,through-branch,headquarters,active-directory}.test.ts",
+  "test/simulation/large/absent-limit.test.ts",
 ];
 
 /** The files that take longest in their tier. They start first. */
@@ -130,10 +142,14 @@ export const SLOW_FILES: readonly string[] = [
 export const REAL_CLUSTER = "test/system/manual/first-cluster.test.ts";
 
 /** Returns the project's files in a tier, or all its files if no tier is given. */
-export function filesOf({ include, exclude, layout }: Project, tier?: Tier): string[] {
+export function filesOf({ include, exclude, layout, sample }: Project, tier?: Tier): string[] {
   const systemFiles = new Set(findFiles(SYSTEM_TIER, [REAL_CLUSTER]));
-  const tierOf = (file: string): Tier => (layout !== undefined || systemFiles.has(file) ? "system" : "default");
-  return findFiles(include, exclude).filter((file) => tier === undefined || tierOf(file) === tier);
+  const releaseFiles = new Set(findFiles(RELEASE_TIER));
+  const tiersOf = (file: string): Tier[] => {
+    if (releaseFiles.has(file) || (layout !== undefined && file !== sample)) return ["release"];
+    return layout !== undefined || systemFiles.has(file) ? ["system", "release"] : ["default"];
+  };
+  return findFiles(include, exclude).filter((file) => tier === undefined || tiersOf(file).includes(tier));
 }
 
 /** Returns the matching paths, relative to the repository's root. */

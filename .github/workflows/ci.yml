@@ -1,33 +1,30 @@
-# Runs each stage of .ci/run as a job of its own.
+# Runs each stage of .ci/run as a job of its own, and the stage `release` each night.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  schedule:
+    - cron: "17 2 * * *"
   workflow_dispatch:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: true
 
 jobs:
   stage:
     name: ${{ matrix.stage }}
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ matrix.minutes }}
+    timeout-minutes: ${{ matrix.stage == 'release' && 90 || 45 }}
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { stage: check, minutes: 20 }
-          - { stage: test, minutes: 20 }
-          - { stage: system, minutes: 90 }
-          - { stage: installs, minutes: 30 }
-          - { stage: lab, minutes: 45 }
+        stage: ${{ fromJSON(github.event_name == 'schedule' && '["release"]' || '["check", "test", "system", "installs", "lab"]') }}
     steps:
       - uses: actions/checkout@v5
         with:

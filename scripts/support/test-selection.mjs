@@ -5,34 +5,38 @@ import { runOrFail } from "./run.mjs";
 
 export const VITEST = "node_modules/vitest/vitest.mjs";
 
+const TIERS = ["default", "system", "release"];
+
+/** @typedef {"default" | "system" | "release"} Tier */
+
 /**
  * @typedef {object} Need
  * @property {string[]} packages
  * @property {RegExp} files The test files that run the packages' programs.
- * @property {boolean} [isSystemOnly] True if these tests run only in the system tier.
+ * @property {Tier} [tier] The first tier that runs these tests, if it is not the default tier.
  * @property {boolean} [usesNetwork] True if these tests run only in network namespaces.
  */
 
 /** @type {Need[]} */
 const NEEDS = [
-  { packages: ["python3", "python3-cryptography"], files: /second-implementation/, isSystemOnly: true },
+  { packages: ["python3", "python3-cryptography"], files: /second-implementation/, tier: "system" },
   {
     packages: ["chromium"],
     files: /test\/browser\/|test\/system\/reports\/|manual\/sign-in|custom-records|quick-start/,
   },
-  { packages: ["prometheus"], files: /examples\/monitoring\//, isSystemOnly: true },
-  { packages: ["haproxy", "openssl"], files: /load-balancer|manual\/sign-in/, isSystemOnly: true },
-  { packages: ["haproxy", "mariadb-server-core"], files: /pegasus\/openings/, isSystemOnly: true, usesNetwork: true },
-  { packages: directoryPackages, files: /active-directory/, isSystemOnly: true, usesNetwork: true },
-  { packages: providerPackages, files: /sign-in\/providers/, isSystemOnly: true },
-  { packages: ["libnm0"], files: /device-importers/, isSystemOnly: true },
-  { packages: ["zsh", "fish"], files: /cli\/test\/(?!unit).*(credentials|completion)/, isSystemOnly: true },
+  { packages: ["prometheus"], files: /examples\/monitoring\//, tier: "system" },
+  { packages: ["haproxy", "openssl"], files: /load-balancer|manual\/sign-in/, tier: "system" },
+  { packages: ["haproxy", "mariadb-server-core"], files: /pegasus\/openings/, tier: "system", usesNetwork: true },
+  { packages: directoryPackages, files: /active-directory/, tier: "release", usesNetwork: true },
+  { packages: providerPackages, files: /sign-in\/providers/, tier: "system" },
+  { packages: ["libnm0"], files: /device-importers/, tier: "system" },
+  { packages: ["zsh", "fish"], files: /cli\/test\/(?!unit).*(credentials|completion)/, tier: "system" },
   { packages: [...trafficPackages, "python3"], files: /test\/system\//, usesNetwork: true },
   {
     packages: gatewayPackages,
     files:
       /test\/system\/((access|firewall|gateway|host|manual|networks|reports)\/|failover|tempest\/first-packets|devices\/resolver)/,
-    isSystemOnly: true,
+    tier: "system",
     usesNetwork: true,
   },
 ];
@@ -60,11 +64,11 @@ export async function selectedFiles(args) {
 }
 
 /**
- * @param {"default" | "system"} tier
+ * @param {Tier} tier
  * @returns {Promise<string[]>}
  */
 export function packagesOfTier(tier) {
-  return usablePackages(NEEDS.filter(({ isSystemOnly }) => tier === "system" || !isSystemOnly));
+  return usablePackages(NEEDS.filter((need) => TIERS.indexOf(need.tier ?? "default") <= TIERS.indexOf(tier)));
 }
 
 /**

@@ -1,8 +1,9 @@
 import { execFile } from "node:child_process";
 import { join } from "node:path";
+import { isSampling } from "@arctic/testkit/base/repeats.ts";
 import { expect, test } from "vitest";
 
-const HISTORIES = 10;
+const HISTORIES = isSampling ? 2 : 10;
 
 // The search runs in its own process, because it replaces the clock, the working directory and the standard streams.
 test("revoked access stays revoked in seeded histories, and all other devices keep working", async ({ signal }) => {

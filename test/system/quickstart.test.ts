@@ -3,6 +3,7 @@ import { chmodSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { sampleOrAll, testBeyondSample } from "@arctic/testkit/base/repeats.ts";
 import { describeSystem } from "@arctic/testkit/base/system.ts";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { allCapabilities } from "../../examples/quickstart/host/capabilities.ts";
@@ -157,8 +158,8 @@ describeSystem("the quickstart with traffic", allCapabilities, () => {
 const DROP_CAPABILITIES = ["setpriv", "--bounding-set", "-net_admin,-sys_admin"];
 
 const WITHOUT_PRIVILEGES = {
-  "as root in a default container": DROP_CAPABILITIES,
   "as an ordinary user": ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"],
+  "as root in a default container": DROP_CAPABILITIES,
 };
 
 describeSystem("the quickstart without privileges", allCapabilities, () => {
@@ -168,8 +169,9 @@ describeSystem("the quickstart without privileges", allCapabilities, () => {
     probe.status === 0 ? undefined : "no unprivileged user namespaces",
     "in a user namespace",
     () => {
-      test(
+      testBeyondSample(
         "carries traffic, serves the user's commands, and leaves no process after a kill and a restart",
+        { timeout: limitMs },
         async () => {
           const running = start(["--quick", "--json"], DROP_CAPABILITIES);
           await running.waitFor("all three have the same state");
@@ -191,11 +193,10 @@ describeSystem("the quickstart without privileges", allCapabilities, () => {
           expect(next.output()).toMatch(/\nSkipped: the distant sites .* as root .*\n$/);
           expect(existsSync(join(folder, "run"))).toBe(false);
         },
-        limitMs,
       );
 
       // These runs are not `--quick`, because a quick run has no device.
-      test.for(Object.entries(WITHOUT_PRIVILEGES))(
+      test.for(sampleOrAll(Object.entries(WITHOUT_PRIVILEGES)))(
         "npm start -- --once passes %s, including the laptop",
         { timeout: limitMs },
         async ([, wrapper]) => {
@@ -206,8 +207,9 @@ describeSystem("the quickstart without privileges", allCapabilities, () => {
         },
       );
 
-      test(
+      testBeyondSample(
         "runs the control plane if it may create no further namespaces",
+        { timeout: limitMs },
         async () => {
           // This limit applies only inside the new user namespace.
           const forbid = 'echo 0 >/proc/sys/user/max_user_namespaces; exec "$@"';
@@ -217,7 +219,6 @@ describeSystem("the quickstart without privileges", allCapabilities, () => {
           expect(output).toMatch(/\nSkipped: all traffic .*CAP_SYS_ADMIN.*--privileged.*\n$/);
           expect(code).toBe(0);
         },
-        limitMs,
       );
     },
   );

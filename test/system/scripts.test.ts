@@ -95,7 +95,7 @@ describe("CI", () => {
   function runCi(stages: string[], failing = "") {
     const folder = temporaryFolder();
     const npm = `#!/bin/sh
-      script=$(echo "$*" | sed 's/^run //; s/ *--silent *//')
+      script=$(echo "$*" | sed 's/^run //; s/^--silent //; s/ --silent//')
       echo "$script" >>${folder}/calls
       if [ "$script" = "${failing}" ]; then echo "2 passed, 1 failed"; exit 1; fi
       [ "$script" = "lab -- purge" ] || echo "3 passed, 0 failed"`;
@@ -108,7 +108,7 @@ describe("CI", () => {
       encoding: "utf8",
     });
     const calls = readFileSync(join(folder, "calls"), "utf8").match(/.+/g) ?? [];
-    return { status, calls, lastLine: stdout.trimEnd().split("\n").at(-1), stderr };
+    return { status, calls, lastLine: stdout.trimEnd().split("\n").at(-1), stdout, stderr };
   }
 
   test("runs no test if a static check fails", () => {
@@ -120,6 +120,14 @@ describe("CI", () => {
     expect(calls.slice(0, 3)).toEqual(["check", "test", "test:system"]);
     expect(calls.slice(3).sort()).toEqual(["installs", "lab -- purge", "lab -- test"]);
     expect([status, lastLine]).toEqual([1, "11 passed, 1 failed"]);
+  });
+
+  test("runs the stage release only if it is named, and ends with each stage's time", () => {
+    const { calls, stdout } = runCi(["release", "check"]);
+    expect(calls).toEqual(["check", "test -- --release"]);
+    expect(stdout).toMatch(
+      /\n\n── check passed in \d+ s\n── release passed in \d+ s\n── all stages took \d+ s\n3 passed, 0 failed\n$/,
+    );
   });
 
   test("runs one stage alone, and refuses an unknown stage", () => {

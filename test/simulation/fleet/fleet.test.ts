@@ -1,5 +1,6 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { testBeyondSample } from "@arctic/testkit/base/repeats.ts";
 import { expect, it } from "vitest";
 
 /** The simulator replaces a module and the clock, so it needs its own process. */
@@ -25,12 +26,12 @@ it("shared values, members and removals outlast deploys, restarts and wrong cloc
   );
 }, 180_000);
 
-it("each call keeps its promise in drawn histories", async () => {
+testBeyondSample("each call keeps its promise in drawn histories", { timeout: 180_000 }, async () => {
   const said = await simulate("--promises", "--from", "97", "--seeds", "12");
   expect(said).toMatch(/^(seed \d+: as the model; .*\n){12}$/);
   for (const event of ["absence", "dead machine", "deploy", "job", "partition", "race", "restart", "rotation", "visit"])
     expect(said).toContain(event);
-}, 180_000);
+});
 
 it("the messages about a replica that has left end, also on long lines", async () => {
   const said = await simulate("--long-lines", "--replicas", "8", "--replacements", "10", "--seeds", "2");

@@ -1,4 +1,5 @@
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { sampleOrAll } from "@arctic/testkit/base/repeats.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { expect, test } from "vitest";
 import { compare, type Scenario, scenarioText } from "./compare.ts";
@@ -70,11 +71,11 @@ const BESIDE_ROUTER: Scenario = {
   dialled: "primary",
 };
 
-const SCENARIOS = [...sampleOf(1, 3, names), BESIDE_ROUTER, LOST_ADDRESS, RELOADED_HELPER, UNTRACKED, SAME_ADDRESS];
+const SCENARIOS = [BESIDE_ROUTER, ...sampleOf(1, 3, names), LOST_ADDRESS, RELOADED_HELPER, UNTRACKED, SAME_ADDRESS];
 
 describeUnlessMissing(await missingForWorld(), "Arctic beside plain routing", () => {
   // `npm run compare -- --count 1 WORDS` repeats a scenario by the words of its title.
-  test.each(SCENARIOS.map((scenario) => [scenarioText(scenario), scenario] as const))(
+  test.each(sampleOrAll(SCENARIOS).map((scenario) => [scenarioText(scenario), scenario] as const))(
     "clients and servers see no difference with %s",
     async (_, scenario) => expect(await compare(scenario)).toEqual([]),
     240_000,

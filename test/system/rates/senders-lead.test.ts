@@ -1,6 +1,8 @@
 /** A sender that is far ahead of its receiver finishes early, and then times out while it waits for the answer. */
+
 import { fileURLToPath } from "node:url";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { sampleOrAll } from "@arctic/testkit/base/repeats.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { arcticGateways, plainRouters } from "@arctic/testkit/sites/gateways.ts";
 import { addressOf, emulateUplink, makeSites, type Sites, wireUp } from "@arctic/testkit/sites/sites.ts";
@@ -57,12 +59,14 @@ describeUnlessMissing(await missingForWorld(), "on a slow path", () => {
     return Math.abs(atClient - atServer) / count;
   }
 
-  test.each([
-    ["client0", 6],
-    ["server0", 6],
-    ["client0", 1],
-    ["server0", 20],
-  ] as const)(
+  test.each(
+    sampleOrAll([
+      ["client0", 6],
+      ["server0", 6],
+      ["client0", 1],
+      ["server0", 20],
+    ] as const),
+  )(
     "a sender at %s is little further ahead than behind routers, with %i connections",
     async (sender, count) => {
       port += 1;

@@ -1,6 +1,8 @@
 /** Makes the mistakes that people make, runs the printed remedies once, and checks that they cure. */
+
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
 import { poll } from "@arctic/testkit/base/poll.ts";
+import { sampleOrAll, testBeyondSample } from "@arctic/testkit/base/repeats.ts";
 import { missingForWorld } from "@arctic/testkit/hosts/world.ts";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { SENTENCES } from "../../../packages/core/src/faults/fault.ts";
@@ -47,22 +49,26 @@ describeUnlessMissing(await missingForWorld(), "following the advice", () => {
   }, LIMIT.timeout);
   afterAll(() => firm?.sites.destroy());
 
-  test.for(MISTAKES.map((mistake) => [mistake.name, mistake] as const))("%s", LIMIT, async ([, mistake]) => {
-    const { make, report = "status", codes, commands, choice, check } = mistake;
-    await make(firm);
-    if (report === "status") await expectCodes(codes);
-    let printed = "";
-    await poll(PATIENT_MS, async () => {
-      printed = await output(report);
-      const { length } = stepsIn(printed).flatMap(([first]) => first?.commands ?? []);
-      return length > 0 && length === (commands ?? length) ? undefined : `${length} commands in:\n${printed}`;
-    });
-    await follow(firm, printed, choice);
-    await check(firm);
-    await expectCodes([]);
-  });
+  test.for(sampleOrAll(MISTAKES, 2).map((mistake) => [mistake.name, mistake] as const))(
+    "%s",
+    LIMIT,
+    async ([, mistake]) => {
+      const { make, report = "status", codes, commands, choice, check } = mistake;
+      await make(firm);
+      if (report === "status") await expectCodes(codes);
+      let printed = "";
+      await poll(PATIENT_MS, async () => {
+        printed = await output(report);
+        const { length } = stepsIn(printed).flatMap(([first]) => first?.commands ?? []);
+        return length > 0 && length === (commands ?? length) ? undefined : `${length} commands in:\n${printed}`;
+      });
+      await follow(firm, printed, choice);
+      await check(firm);
+      await expectCodes([]);
+    },
+  );
 
-  test("a host that never arrives is not up, and can be removed", LIMIT, async () => {
+  testBeyondSample("a host that never arrives is not up, and can be removed", LIMIT, async () => {
     const ticket = ticketIn(await firm.arctic("peers invite --uses 2"));
     await firm.on("phone", "wg-quick down ./phone.conf; mkdir -p /run/arctic");
     const blocked =
@@ -80,7 +86,7 @@ describeUnlessMissing(await missingForWorld(), "following the advice", () => {
     await expectCodes([]);
   });
 
-  test("a lost host with an awkward name is replaced, and leaves its failover", LIMIT, async () => {
+  testBeyondSample("a lost host with an awkward name is replaced, and leaves its failover", LIMIT, async () => {
     await firm.arctic("peers update spare --name 'R&D'", "devices failover cloud,'R&D' --yes");
     await firm.on(
       "spare",

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { testBeyondSample } from "@arctic/testkit/base/repeats.ts";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type Company, pageOf, startCompany } from "./company.ts";
 import { GLEWLWYD, startGlewlwyd } from "./glewlwyd.ts";
@@ -39,16 +40,20 @@ describeUnlessMissing(missing, "leases with real providers", () => {
     await expect.poll(company.leased).toEqual([]);
   });
 
-  test("LemonLDAP::NG: everybody returns after an outage of its database, but a leaver does not", async () => {
-    const provider = await startLemonLdap(company.at("provider"), pageOf(0));
-    await enrolAll(provider, "--group staff=Staff --scopes openid,email,offline_access");
-    provider.deleteSessionsOf("carla");
-    await expect.poll(company.leased).toEqual(["anna", "ben"]);
-    expect(refusals()).toBe(1);
-    provider.sql("ALTER TABLE users RENAME TO away");
-    await expect.poll(faults).toEqual(["many_refused"]);
-    provider.sql("ALTER TABLE away RENAME TO users");
-    await expect.poll(company.leased).toEqual(["anna", "ben"]);
-    expect(await faults()).toEqual([]);
-  });
+  testBeyondSample(
+    "LemonLDAP::NG: everybody returns after an outage of its database, but a leaver does not",
+    {},
+    async () => {
+      const provider = await startLemonLdap(company.at("provider"), pageOf(0));
+      await enrolAll(provider, "--group staff=Staff --scopes openid,email,offline_access");
+      provider.deleteSessionsOf("carla");
+      await expect.poll(company.leased).toEqual(["anna", "ben"]);
+      expect(refusals()).toBe(1);
+      provider.sql("ALTER TABLE users RENAME TO away");
+      await expect.poll(faults).toEqual(["many_refused"]);
+      provider.sql("ALTER TABLE away RENAME TO users");
+      await expect.poll(company.leased).toEqual(["anna", "ben"]);
+      expect(await faults()).toEqual([]);
+    },
+  );
 });

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { sampleOrAll } from "@arctic/testkit/base/repeats.ts";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import type { PegasusPlan, PegasusService } from "../../src/pegasus/contract.ts";
 import { endWorkers } from "../../src/pegasus/workers/start-pegasus.ts";
@@ -52,7 +53,7 @@ function route(route_id: number, cidrs: { source_cidr?: string; dest_cidr?: stri
   return { route_id, priority: 0, ...cidrs };
 }
 
-for (const workers of [1, 2])
+for (const workers of sampleOrAll([2, 1]))
   describeUnlessMissing(
     missing,
     `Pegasus between two hosts with ${workers === 1 ? "one worker" : "two workers"} each`,

@@ -1,4 +1,5 @@
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { sampleOrAll } from "@arctic/testkit/base/repeats.ts";
 import { networksPlan } from "@arctic/testkit/dataplanes/networks.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { onLan, routed } from "@arctic/testkit/dataplanes/plans.ts";
@@ -49,11 +50,13 @@ const missing = await missingForWorld();
 /** Hides the identity map of users, so that the data plane uses only the rules that a user namespace allows. */
 const AS_IN_CONTAINER = ["unshare", "-m", "sh", "-ec", 'mount --bind /proc/version /proc/$$/uid_map; exec "$@"', "sh"];
 
-describe.each([
-  ["with an inner namespace", true, []],
-  ["without an inner namespace", false, ["setpriv", "--bounding-set=-sys_admin"]],
-  ["whose rules may not write headers", true, AS_IN_CONTAINER],
-])("gateways %s", (_, hasInnerNamespace, wrapper) => {
+describe.each(
+  sampleOrAll<[string, boolean, string[]]>([
+    ["with an inner namespace", true, []],
+    ["without an inner namespace", false, ["setpriv", "--bounding-set=-sys_admin"]],
+    ["whose rules may not write headers", true, AS_IN_CONTAINER],
+  ]),
+)("gateways %s", (_, hasInnerNamespace, wrapper) => {
   describeUnlessMissing(missing, "send ICMP errors that pass a reverse path filter", () => {
     let pair: Pair;
     const shell = (host: Host, script: string): Promise<string> => pair.world.inside(host, "sh", "-ec", script);

@@ -1,4 +1,5 @@
 import { describeUnlessMissing } from "@arctic/testkit/base/needs.ts";
+import { sampleOrAll } from "@arctic/testkit/base/repeats.ts";
 import { joinNetworks } from "@arctic/testkit/dataplanes/networks.ts";
 import { type Pair, startPair } from "@arctic/testkit/dataplanes/pair.ts";
 import { routed } from "@arctic/testkit/dataplanes/plans.ts";
@@ -32,13 +33,13 @@ async function startService(pair: Pair): Promise<void> {
 }
 
 const SETUPS = [
-  { name: "through a service", connect: startService, hasInnerNamespace: true },
   { name: "between networks", connect: joinNetworks, hasInnerNamespace: true },
+  { name: "through a service", connect: startService, hasInnerNamespace: true },
   { name: "without an inner namespace", connect: startService, hasInnerNamespace: false },
 ];
 
 describeUnlessMissing(await missingForWorld(), "a flow that starts with a burst", () => {
-  describe.each(SETUPS)("$name", ({ connect, hasInnerNamespace }) => {
+  describe.each(sampleOrAll(SETUPS))("$name", ({ connect, hasInnerNamespace }) => {
     let pair: Pair;
 
     beforeAll(async () => {
