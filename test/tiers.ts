@@ -123,6 +123,7 @@ export const SYSTEM_TIER: readonly string[] = [
 /** The files that only `.ci/run release` runs: the manual on further layouts, its longest pages, and the largest simulation. */
 export const RELEASE_TIER: readonly string[] = [
   "test/system/manual/{beside-routers,through-branch,headquarters,active-directory}.test.ts",
+  "test/system/manual/{deployments,device-failover,everyday-changes,migrate,sign-in}.test.ts",
   "test/simulation/large/absent-limit.test.ts",
 ];
 
@@ -134,7 +135,8 @@ export const SLOW_FILES: readonly string[] = [
   MANY_TABS,
   "test/revocation/revocation.test.ts",
   "test/system/{quickstart,gateway/gateway,failures/failures,reports/{reports,advice},networks/networks}.test.ts",
-  "test/system/manual/{manual,beside-routers,through-branch,headquarters,active-directory}.test.ts",
+  "test/system/{imports/imports,layouts/layouts,networks/deletions/deletions,sockets/sockets}.test.ts",
+  "test/system/manual/{manual,beside-routers,through-branch,headquarters,active-directory,devices,names,sign-in}.test.ts",
   "packages/dataplane/test/system/{pegasus,uplinks/metered,pegasus/other-user,tempest/first-packets}.test.ts",
 ];
 

@@ -196,7 +196,7 @@ describeSystem("the quickstart without privileges", allCapabilities, () => {
       );
 
       // These runs are not `--quick`, because a quick run has no device.
-      test.for(sampleOrAll(Object.entries(WITHOUT_PRIVILEGES)))(
+      test.for(sampleOrAll(Object.entries(WITHOUT_PRIVILEGES), 0))(
         "npm start -- --once passes %s, including the laptop",
         { timeout: limitMs },
         async ([, wrapper]) => {
@@ -207,40 +207,32 @@ describeSystem("the quickstart without privileges", allCapabilities, () => {
         },
       );
 
-      testBeyondSample(
-        "runs the control plane if it may create no further namespaces",
-        { timeout: limitMs },
-        async () => {
-          // This limit applies only inside the new user namespace.
-          const forbid = 'echo 0 >/proc/sys/user/max_user_namespaces; exec "$@"';
-          const container = ["unshare", "--map-root-user", "sh", "-ec", forbid, "sh", ...DROP_CAPABILITIES];
-          const { code, result, output } = await runToEnd([], container);
-          expect(result).toMatchObject({ ok: true, mode: "control-plane" });
-          expect(output).toMatch(/\nSkipped: all traffic .*CAP_SYS_ADMIN.*--privileged.*\n$/);
-          expect(code).toBe(0);
-        },
-      );
+      test("runs the control plane if it may create no further namespaces", { timeout: limitMs }, async () => {
+        // This limit applies only inside the new user namespace.
+        const forbid = 'echo 0 >/proc/sys/user/max_user_namespaces; exec "$@"';
+        const container = ["unshare", "--map-root-user", "sh", "-ec", forbid, "sh", ...DROP_CAPABILITIES];
+        const { code, result, output } = await runToEnd([], container);
+        expect(result).toMatchObject({ ok: true, mode: "control-plane" });
+        expect(output).toMatch(/\nSkipped: all traffic .*CAP_SYS_ADMIN.*--privileged.*\n$/);
+        expect(code).toBe(0);
+      });
     },
   );
 });
 
 describe("the quickstart without traffic", () => {
-  test(
-    "runs three agents on loopback and says why there is no traffic",
-    async () => {
-      const { code, result, output } = await runToEnd(["--control-plane"]);
-      expect(result.checks.filter(({ ok }) => !ok)).toEqual([]);
-      expect(result).toMatchObject({
-        ok: true,
-        mode: "control-plane",
-        missing: ["--control-plane was given"],
-      });
-      expect(output).toContain("This run shows no traffic");
-      expect(code).toBe(0);
-      expect(existsSync(join(folder, "run"))).toBe(false);
-    },
-    limitMs,
-  );
+  testBeyondSample("runs three agents on loopback and says why there is no traffic", { timeout: limitMs }, async () => {
+    const { code, result, output } = await runToEnd(["--control-plane"]);
+    expect(result.checks.filter(({ ok }) => !ok)).toEqual([]);
+    expect(result).toMatchObject({
+      ok: true,
+      mode: "control-plane",
+      missing: ["--control-plane was given"],
+    });
+    expect(output).toContain("This run shows no traffic");
+    expect(code).toBe(0);
+    expect(existsSync(join(folder, "run"))).toBe(false);
+  });
 
   test("exits with 2 and prints the usage for an unknown option", async () => {
     const mistyped = start(["--onec"]);

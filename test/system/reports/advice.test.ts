@@ -49,7 +49,7 @@ describeUnlessMissing(await missingForWorld(), "following the advice", () => {
   }, LIMIT.timeout);
   afterAll(() => firm?.sites.destroy());
 
-  test.for(sampleOrAll(MISTAKES, 2).map((mistake) => [mistake.name, mistake] as const))(
+  test.for(sampleOrAll(MISTAKES).map((mistake) => [mistake.name, mistake] as const))(
     "%s",
     LIMIT,
     async ([, mistake]) => {
