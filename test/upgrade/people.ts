@@ -23,7 +23,7 @@ export async function enrolAtRelease(
   const person = callsTo(program);
   const laptop = await Laptop.plugIn(world, "enrolled", gateway.name, 79);
   const client = `--issuer ${await person("issuer")} --client-id ${PUBLIC_CLIENT_ID} --public-client`;
-  await must(`sign-in setup ${client} --peer ${gateway.name} --page-url ${PAGE_URL} --group people --lasts 60s`);
+  await must(`sign-in setup ${client} --peer ${gateway.name} --page-url ${PAGE_URL} --group people=* --lasts 60s`);
   await must(`access allow --name people --from people --to ${lanOf(gateway).name} --ports icmp`);
   await person("signIn");
   await laptop.connect(await person("enrol"));
